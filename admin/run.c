@@ -5,6 +5,7 @@
  * two. With --until-idle, admin/develop/idle takes the place of serve. */
 #include <mysql.h>
 #include <pthread.h>
+#include <stdlib.h>
 
 #include "admin/admin.h"
 #include "admin/develop/idle/idle.h"

@@ -1,4 +1,4 @@
-/* admin/checks/form.c - parses numbers and times digit by digit, and writes them anew. */
+/* admin/checks/form.c - reads numbers and times, and writes them anew. */
 #include "admin/checks/form.h"
 
 #include <fnmatch.h>
@@ -7,151 +7,56 @@
 #include <time.h>
 
 #include "admin/checks/zone.h"
+#include "base/decimal.h"
+#include "base/instant.h"
+#include "base/minmax.h"
 #include "json/text.h"
 
 enum { DIGITS_MAX = 400 }; /* before and after the point; enough for every DOUBLE. A longer number stays text. */
 
-typedef struct cursor {
-	const char *at, *end;
-} cursor;
-
-static bool take(cursor *c, char byte)
-{
-	bool there = c->at < c->end && *c->at == byte;
-	c->at += there;
-	return there;
-}
-
-static int take_sign(cursor *c)
-{
-	return take(c, '-') ? -1 : take(c, '+');
-}
-
-static bool at_digit(const cursor *c)
-{
-	return c->at < c->end && *c->at >= '0' && *c->at <= '9';
-}
-
-static int take_digits(cursor *c, char *out, int most)
-{
-	int count = 0;
-	while (count < most && at_digit(c))
-		out[count++] = *c->at++;
-	return count;
-}
-
-static bool take_int(cursor *c, int fewest, int most, int *out)
-{
-	int count = 0;
-	for (*out = 0; count < most && at_digit(c); count++)
-		*out = *out * 10 + (*c->at++ - '0');
-	return count >= fewest;
-}
-
-/* Writes the digits in their shortest form, with `point` of them before the decimal point. `point` may exceed `count`,
- * or be negative. Returns the length, or 0 if the number is too long. */
-static size_t write_number(bool negative, const char *digits, int count, int point, char *out)
-{
-	size_t len = 0;
-
-	for (; count > 0 && digits[0] == '0'; count--, point--)
-		digits++;
-	while (count > 0 && digits[count - 1] == '0')
-		count--;
-
-	if (count == 0)
-		point = 0;
-	if (point > DIGITS_MAX || count - point > DIGITS_MAX)
-		return 0;
-
-	if (negative && count > 0)
-		out[len++] = '-';
-	for (int i = point > 0 ? 0 : point - 1; i < count || i < point; i++) {
-		if (i == point)
-			out[len++] = '.';
-		out[len++] = (char) (i >= 0 && i < count ? digits[i] : '0');
-	}
-	return len;
-}
+enum { NS_DIGITS = 9 };
 
 /* Returns the length, or 0 if the text is no number. */
-static size_t spell_number(cursor c, char *out)
+static size_t spell_number(relmq__check_value v, char *out)
 {
-	char digits[2 * DIGITS_MAX];
+	relmq__decimal d;
+	if (relmq__decimal_take(&d, v.bytes, v.len) != v.len || v.len == 0)
+		return 0;
 
-	bool negative = take_sign(&c) < 0;
-	int point = take_digits(&c, digits, DIGITS_MAX), count = point;
-	if (take(&c, '.'))
-		count += take_digits(&c, digits + count, DIGITS_MAX);
-
-	if (take(&c, 'e') || take(&c, 'E')) {
-		int sign = take_sign(&c), exponent = 0;
-		if (!take_int(&c, 1, 4, &exponent))
-			return 0;
-		point += sign < 0 ? -exponent : exponent;
-	}
-
-	return count > 0 && c.at == c.end ? write_number(negative, digits, count, point, out) : 0;
+	long scale = relmq__max(-d.exponent, 0);
+	if (relmq__decimal_whole_digits(&d) > DIGITS_MAX || scale > DIGITS_MAX)
+		return 0;
+	return relmq__decimal_spell(&d, scale, out);
 }
 
-/* Reads a date with a time of day, as seconds since 1970 without regard to any zone. */
-static bool take_wall(cursor *c, bool date_is_enough, time_t *wall)
+/* Of the forms that base/instant.h reads, only "2026-05-06" and "2026-05-06 07:08..." count. Others, such as 20260506,
+ * may be ids. */
+static bool is_spelled_as_time(const relmq__normal_form *form, relmq__check_value v)
 {
-	struct tm t = { 0 };
-	bool date = take_int(c, 4, 4, &t.tm_year) && take(c, '-') && take_int(c, 2, 2, &t.tm_mon) && take(c, '-') &&
-	    take_int(c, 2, 2, &t.tm_mday);
-	bool midnight = date && date_is_enough && c->at == c->end;
-	bool whole = date && (take(c, ' ') || take(c, 'T')) && take_int(c, 2, 2, &t.tm_hour) && take(c, ':') &&
-	    take_int(c, 2, 2, &t.tm_min) && (!take(c, ':') || take_int(c, 2, 2, &t.tm_sec));
-
-	if ((!whole && !midnight) || t.tm_hour > 23 || t.tm_min > 59 || t.tm_sec > 59)
+	const size_t date_len = strlen("2026-05-06");
+	if (v.len < date_len || v.bytes[4] != '-' || v.bytes[7] != '-')
 		return false;
-
-	int month = --t.tm_mon;
-	t.tm_year -= 1900;
-	*wall = timegm(&t);
-	return t.tm_mon == month; /* timegm() moves 30 February into March */
-}
-
-/* Takes Z, +08, +0800 or +08:00. */
-static bool take_offset(cursor *c, int *offset_s)
-{
-	int sign = take_sign(c), hours = 0, minutes = 0;
-	if (sign == 0)
-		return take(c, 'Z');
-
-	bool ok = take_int(c, 2, 2, &hours);
-	if (ok && (take(c, ':') || at_digit(c)))
-		ok = take_int(c, 2, 2, &minutes);
-	*offset_s = sign * (hours * 3600 + minutes * 60);
-	return ok && hours < 24 && minutes < 60;
+	return v.len == date_len ? form->dates : v.len >= strlen("2026-05-06 07:08") && v.bytes[13] == ':';
 }
 
 /* Returns the length, or 0 if the text is no time. */
-static size_t spell_time(const relmq__normal_form *form, cursor c, char *out)
+static size_t spell_time(const relmq__normal_form *form, relmq__check_value v, char *out)
 {
-	char fraction[10] = "";
-	struct tm t;
-	time_t wall = 0;
-
-	if (!take_wall(&c, form->dates, &wall))
+	relmq__instant t;
+	if (!is_spelled_as_time(form, v) || !relmq__instant_read(&t, v.bytes, v.len) || t.digits > NS_DIGITS)
 		return 0;
 
-	int digits = take(&c, '.') ? take_digits(&c, fraction, sizeof(fraction) - 1) : 0;
-	while (digits > 0 && fraction[digits - 1] == '0')
-		fraction[--digits] = '\0';
-
-	if (c.at < c.end) {
-		int offset_s = 0;
-		if (!take_offset(&c, &offset_s) || c.at < c.end)
-			return 0;
-		wall -= offset_s;
+	struct tm parts;
+	time_t wall = (time_t) ((t.us - t.ns / 1000) / 1'000'000);
+	if (t.has_zone)
 		wall += form->has_offset ? form->offset_s : relmq__zone_offset_s(wall);
-	}
+	(void) gmtime_r(&wall, &parts);
 
-	(void) gmtime_r(&wall, &t);
-	return (size_t) snprintf(out, RELMQ__FORM_SIZE, "%04d-%02d-%02d %02d:%02d:%02d%s%s", t.tm_year + 1900,
-	    t.tm_mon + 1, t.tm_mday, t.tm_hour, t.tm_min, t.tm_sec, digits > 0 ? "." : "", fraction);
+	size_t len = (size_t) snprintf(out, RELMQ__FORM_SIZE, "%04d-%02d-%02d %02d:%02d:%02d.%09d",
+	    parts.tm_year + 1900, parts.tm_mon + 1, parts.tm_mday, parts.tm_hour, parts.tm_min, parts.tm_sec, t.ns);
+	while (out[len - 1] == '0')
+		len--;
+	return out[len - 1] == '.' ? len - 1 : len;
 }
 
 relmq__check_value relmq__normal_form_apply(
@@ -159,10 +64,9 @@ relmq__check_value relmq__normal_form_apply(
 {
 	if (v.bytes == NULL)
 		return v;
-	const cursor text = { v.bytes, v.bytes + v.len };
-	size_t len = v.is_number || form->numbers ? spell_number(text, room) : 0;
+	size_t len = v.is_number || form->numbers ? spell_number(v, room) : 0;
 	if (len == 0 && form->times)
-		len = spell_time(form, text, room);
+		len = spell_time(form, v, room);
 	return len > 0 ? (relmq__check_value){ room, len, v.is_number } : v;
 }
 

@@ -11,7 +11,6 @@
 #include "db/times.h"
 #include "outbox/indexes.h"
 #include "outbox/status.h"
-#include "records/actions/action_table.h"
 #include "records/losses/loss.h"
 #include "records/message/erased.h"
 #include "records/message/inbox.h"
@@ -24,9 +23,20 @@
 #define FROM(table, index) "FROM q STRAIGHT_JOIN message_" table " t FORCE INDEX (" index ") ON t.msg_id = q.id"
 
 enum { PAGE_IDS = 1000 };
-enum { QUESTION, RANK, STATE, SINCE, AT, FAILED, HANDLED, REDIRECTED }; /* the columns of each SELECT */
-/* The ranks. */
-enum { OF_NOTHING, OF_START, OF_ACTION, OF_PAST, OF_ABANDONED, OF_PARKED, OF_UNSENT, OF_DEFERRED, OF_INBOX };
+enum { QUESTION, TABLE, STATE, SINCE, AT, FAILED, HANDLED, REDIRECTED }; /* the columns of each SELECT */
+
+typedef enum table { INBOX, DEFERRED, PARKED, FAILURE, ACTION, OUTBOX } table;
+typedef enum rank {
+	OF_NOTHING,
+	OF_START,
+	OF_ACTION,
+	OF_PAST,
+	OF_ABANDONED,
+	OF_PARKED,
+	OF_UNSENT,
+	OF_DEFERRED,
+	OF_INBOX
+} rank;
 
 relmq_code relmq__finder_open(relmq__finder *f, relmq__db *db, const relmq__settings *s, relmq__error *err)
 {
@@ -36,6 +46,8 @@ relmq_code relmq__finder_open(relmq__finder *f, relmq__db *db, const relmq__sett
 		code = relmq__schema_has(db, "message_action", "run_lock", &f->has_actions, err);
 	if (code == RELMQ_OK)
 		code = relmq__schema_has(db, "relmq_loss", "noticed_at", &f->has_losses, err);
+	if (code == RELMQ_OK)
+		code = relmq__deferred_sql_make(db, &f->deferred, err);
 	if (code == RELMQ_OK)
 		code = relmq__queue_rows_read(db, &f->queues, err);
 	return f->queues.unreadable ? RELMQ_OK : code;
@@ -89,83 +101,133 @@ static void add_questions(relmq__buf *sql, const relmq__finder *f, const relmq__
 	relmq__list_end(sql, "n INT, id VARCHAR(512), queue VARCHAR(510), inbox VARCHAR(510)", ") ");
 }
 
-/* A replayed row of message_parked is dated halfway between its parking and its replay. The failure that parked the
- * message may be recorded just after parked_at, and a new failure just before replayed_at. */
-static void add_required_tables(relmq__buf *sql)
+/* Begins the SELECT of one table, up to its column STATE. */
+static void begin_select(relmq__buf *sql, table t)
 {
-	relmq__buf_addf(sql,
-	    "SELECT n, IF(state = " RELMQ__SQL_INBOX_DONE " OR lease_until > NOW(6), %d, %d),"
-	    " CASE WHEN state <> " RELMQ__SQL_INBOX_DONE " THEN IF(lease_until > NOW(6), %d, %d)"
-	    " WHEN lease_owner LIKE '" RELMQ__INBOX_REPLACED "%%' THEN %d"
-	    " WHEN lease_owner = '" RELMQ__INBOX_PREEMPTED "' THEN %d ELSE %d END, 0, %s, 0, %s, 0"
-	    " %s AND t.consumer = q.inbox",
-	    OF_INBOX, OF_START, RELMQ__IS_RUNNING, RELMQ__IS_STARTED, RELMQ__IS_REPLACED, RELMQ__IS_PREEMPTED,
-	    RELMQ__IS_DONE, RELMQ__TIMESTAMP_US("processed_at"),
-	    RELMQ__TIMESTAMP_US("COALESCE(lease_until, processed_at)"), FROM("inbox", "PRIMARY"));
-
-	relmq__buf_addf(sql,
-	    " UNION ALL SELECT n, %d, %d, 0, 0, 0, 0, 0 %s AND t.consumer = q.inbox AND NOT " RELMQ__SQL_IS_PLACEHOLDER(
-	        "t"),
-	    OF_DEFERRED, RELMQ__IS_DEFERRED, FROM("deferred", "msg_id"));
-
-	relmq__buf_addf(sql,
-	    " UNION ALL SELECT n, IF(replayed_at IS NULL, %d, %d), IF(replayed_at IS NULL, IF(replay_at IS NULL, %d, %d),"
-	    " %d), (%s + %s) DIV 2, %s, 0, 0, 0 %s AND t.queue = q.queue",
-	    OF_PARKED, OF_PAST, RELMQ__IS_PARKED_IN_TABLE, RELMQ__IS_TO_BE_REPLAYED, RELMQ__IS_REPLAYED,
-	    RELMQ__TIMESTAMP_US("parked_at"), RELMQ__TIMESTAMP_US("COALESCE(replayed_at, parked_at)"),
-	    RELMQ__TIMESTAMP_US("replayed_at"), FROM("parked", "msg_id"));
+	relmq__buf_addf(sql, "%sSELECT n, %d, ", t == INBOX ? "" : " UNION ALL ", t);
 }
 
-#define NOTICED_US RELMQ__EPOCH_US("l.noticed_at")
+typedef struct times { /* the SQL of the columns after STATE; NULL: 0 */
+	const char *since, *at, *failed, *handled, *redirected;
+} times;
 
-/* A parked message is lost with the first later loss of its parking queue, and gets the time of that loss. */
+static void end_select(relmq__buf *sql, times t, const char *from)
+{
+	const char *columns[] = { t.since, t.at, t.failed, t.handled, t.redirected };
+	for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++)
+		relmq__buf_addf(sql, ", %s", columns[i] != NULL ? columns[i] : "0");
+	relmq__buf_addf(sql, " %s", from);
+}
+
+static void add_inbox(relmq__buf *sql)
+{
+	const times t = {
+		.at = RELMQ__TIMESTAMP_US("processed_at"),
+		.handled = RELMQ__TIMESTAMP_US("COALESCE(lease_until, processed_at)"),
+	};
+	begin_select(sql, INBOX);
+	relmq__state_in_inbox(sql);
+	end_select(sql, t, FROM("inbox", "PRIMARY") " AND t.consumer = q.inbox");
+}
+
+static void add_deferred(relmq__buf *sql, const relmq__deferred_sql *deferred)
+{
+	begin_select(sql, DEFERRED);
+	relmq__state_in_deferred(sql, deferred->state);
+	end_select(sql, (times){},
+	    "FROM q STRAIGHT_JOIN message_deferred d FORCE INDEX (msg_id) ON d.msg_id = q.id AND d.consumer = q.inbox");
+	relmq__buf_adds(
+	    sql, RELMQ__SQL_JOIN_FIRST_ROW RELMQ__SQL_JOIN_INBOX " WHERE NOT " RELMQ__SQL_IS_PLACEHOLDER("d"));
+}
+
+#define PARKED_US   RELMQ__TIMESTAMP_US("parked_at")
+#define UNPARKED_US RELMQ__TIMESTAMP_US("COALESCE(replayed_at, parked_at)")
+
+/* A replayed row is dated halfway between its parking and its replay. The failure that parked the message may be
+ * recorded just after parked_at, and a new failure just before replayed_at. */
+static void add_parked(relmq__buf *sql)
+{
+	const times t = {
+		.since = "(" PARKED_US " + " UNPARKED_US ") DIV 2",
+		.at = RELMQ__TIMESTAMP_US("replayed_at"),
+	};
+	begin_select(sql, PARKED);
+	relmq__state_in_parked(sql);
+	end_select(sql, t, FROM("parked", "msg_id") " AND t.queue = q.queue");
+}
+
+#define FAILED_US    RELMQ__TIMESTAMP_US("failed_at")
+#define STATE_US     RELMQ__TIMESTAMP_US("t.state_at")
+#define NOTICED_US   RELMQ__EPOCH_US("l.noticed_at")
+#define IS_PARKED    "state = " RELMQ__SQL_FAILURE_PARKED
+#define AWAITS_RETRY "state IN (" RELMQ__SQL_FAILURE_RETRYING ", " RELMQ__SQL_FAILURE_HELD ")"
+#define FIRST_LOSS_US                                                                                       \
+	"(SELECT MIN(" NOTICED_US ") FROM relmq_loss l WHERE l.queue = t.queue AND " RELMQ__SQL_TOOK_PARKED \
+	" AND " NOTICED_US " > " STATE_US ")"
+
+/* A parked message is lost with the first later loss of its parking queue, and gets the time of that loss. The state_at
+ * of a retry lies ahead, so that row is as old as its failure. */
 static void add_failures(relmq__buf *sql, bool has_losses)
 {
-	static const char first_loss[] =
-	    "(SELECT MIN(" NOTICED_US ") FROM relmq_loss l WHERE l.queue = t.queue"
-	    " AND " RELMQ__SQL_TOOK_PARKED " AND " NOTICED_US " > " RELMQ__TIMESTAMP_US("t.state_at") ")";
-	const char *lost_us = has_losses ? first_loss : "NULL";
-	relmq__buf_addf(sql,
-	    " UNION ALL SELECT n, %d, CASE state WHEN %d THEN IF(%s IS NULL, %d, %d) WHEN %d THEN %d WHEN %d THEN %d"
-	    " WHEN %d THEN %d WHEN %d THEN %d ELSE %d END,",
-	    OF_PAST, RELMQ__FAILURE_PARKED, lost_us, RELMQ__IS_PARKED, RELMQ__IS_LOST, RELMQ__FAILURE_DONE,
-	    RELMQ__IS_DONE, RELMQ__FAILURE_REPLAYED, RELMQ__IS_REPLAYED, RELMQ__FAILURE_DROPPED, RELMQ__IS_DROPPED,
-	    RELMQ__FAILURE_ANSWERED, RELMQ__IS_ANSWERED, RELMQ__IS_RETRYING);
-
-	relmq__buf_addf(sql,
-	    " IF(state IN (%d, %d), %s, %s), COALESCE(IF(state = %d, %s, NULL), %s), %s, 0, 0"
-	    " %s AND (t.consumer = q.inbox OR t.queue = q.queue)",
-	    RELMQ__FAILURE_RETRYING, RELMQ__FAILURE_HELD, RELMQ__TIMESTAMP_US("failed_at"),
-	    RELMQ__TIMESTAMP_US("state_at"), RELMQ__FAILURE_PARKED, lost_us, RELMQ__TIMESTAMP_US("state_at"),
-	    RELMQ__TIMESTAMP_US("failed_at"), FROM("failure", "msg_id"));
+	const times t = {
+		.since = "IF(" AWAITS_RETRY ", " FAILED_US ", " STATE_US ")",
+		.at = has_losses ? "COALESCE(IF(" IS_PARKED ", " FIRST_LOSS_US ", NULL), " STATE_US ")" : STATE_US,
+		.failed = FAILED_US,
+	};
+	begin_select(sql, FAILURE);
+	relmq__state_in_failure(sql, has_losses ? FIRST_LOSS_US " IS NOT NULL" : "FALSE");
+	end_select(sql, t, FROM("failure", "msg_id") " AND (t.consumer = q.inbox OR t.queue = q.queue)");
 }
+
+#define ACTED_US RELMQ__TIMESTAMP_US("t.created_at")
 
 /* Finds drops, erasures and replays in message_action. No other table knows a message that the broker itself has
  * parked, or one whose row of message_failure was purged. Only a replay's command line tells that it had another
  * destination, which counts also if the replay was cut short. */
 static void add_actions(relmq__buf *sql)
 {
-	relmq__buf_addf(sql,
-	    " UNION ALL SELECT n, IF(a.state = %d, %d, %d), IF(a.kind IN ('replay', 'edit'), %d, %d), t.id, %s, 0, 0,"
-	    " IF(a.kind IN ('replay', 'edit') AND LOCATE(' --to ', a.what) > 0, %s, 0) %s AND t.subject = q.queue"
+	const times t = {
+		.since = "t.id",
+		.at = ACTED_US,
+		.redirected = "IF(a.kind IN ('replay', 'edit') AND LOCATE(' --to ', a.what) > 0, " ACTED_US ", 0)",
+	};
+	begin_select(sql, ACTION);
+	relmq__state_in_action(sql);
+	end_select(sql, t, FROM("action", "msg_id") " AND t.subject = q.queue");
+	relmq__buf_adds(sql,
 	    " STRAIGHT_JOIN message_action a FORCE INDEX (PRIMARY) ON a.id = t.action_id"
-	    " AND a.kind IN ('drop', '" RELMQ__ERASE_KIND "', 'replay', 'edit')",
-	    RELMQ__ACTION_DONE, OF_ACTION, OF_NOTHING, RELMQ__IS_REPLAYED, RELMQ__IS_DROPPED,
-	    RELMQ__TIMESTAMP_US("t.created_at"), RELMQ__TIMESTAMP_US("t.created_at"), FROM("action", "msg_id"));
+	    " AND a.kind IN ('drop', '" RELMQ__ERASE_KIND "', 'replay', 'edit')");
 }
 
-/* Finds unsent rows of the outbox. A row for an exchange matches every queue, since it may reach any. */
+/* Finds unsent rows of the outbox. A row for an exchange matches every queue, since it may reach any. A refused row
+ * that an operator has made due counts as unsent. */
 static void add_outbox(relmq__buf *sql, const char *index)
 {
-	relmq__buf_addf(sql,
-	    " UNION ALL SELECT n, IF(status = " RELMQ__SQL_ABANDONED ", %d, %d), IF(status = " RELMQ__SQL_ABANDONED
-	    ", %d,"
-	    " IF(status = " RELMQ__SQL_FAILED " AND next_retry_at > updated_at, %d, %d)), t.id, 0, 0, 0, 0 ",
-	    OF_ABANDONED, OF_UNSENT, RELMQ__IS_ABANDONED, RELMQ__IS_REFUSED, RELMQ__IS_UNSENT);
-
+	begin_select(sql, OUTBOX);
+	relmq__state_in_outbox(sql, "next_retry_at > updated_at", "FALSE");
+	end_select(sql, (times){ .since = "t.id" }, "");
 	relmq__buf_addf(sql, FROM("outbox", "%s"), index);
 	relmq__buf_adds(
 	    sql, " AND status <> " RELMQ__SQL_SENT " AND (q.queue = '' OR q.queue = routing_key OR exchange <> '')");
+}
+
+static rank rank_of(table t, relmq__message_state state)
+{
+	switch (t) {
+	case INBOX:
+		return state == RELMQ__IS_STARTED ? OF_START : OF_INBOX;
+	case DEFERRED:
+		return OF_DEFERRED;
+	case OUTBOX:
+		return state == RELMQ__IS_ABANDONED ? OF_ABANDONED : OF_UNSENT;
+	case PARKED:
+		return state == RELMQ__IS_REPLAYED ? OF_PAST : OF_PARKED;
+	case FAILURE:
+		return OF_PAST;
+	case ACTION:
+	default:
+		return state == RELMQ__IS_UNKNOWN ? OF_NOTHING : OF_ACTION;
+	}
 }
 
 static void take_row(relmq__where *all, MYSQL_ROW row)
@@ -180,12 +242,14 @@ static void take_row(relmq__where *all, MYSQL_ROW row)
 	w->redirected_us = relmq__max(n[REDIRECTED], w->redirected_us);
 	w->is_redirected = w->redirected_us > w->failed_us;
 
-	if (n[RANK] == OF_NOTHING || n[RANK] < w->rank || (n[RANK] == w->rank && n[SINCE] <= w->since_us))
+	relmq__message_state state = (relmq__message_state) n[STATE];
+	rank r = rank_of((table) n[TABLE], state);
+	if (r == OF_NOTHING || r < w->rank || (r == w->rank && n[SINCE] <= w->since_us))
 		return;
 
-	w->rank = n[RANK];
+	w->rank = r;
 	w->since_us = n[SINCE];
-	w->state = (relmq__where_state) n[STATE];
+	w->state = state;
 	w->at_us = n[AT];
 }
 
@@ -202,7 +266,9 @@ relmq_code relmq__where_find(const relmq__finder *f, relmq__where *all, size_t c
 		MYSQL_RES *rows = NULL;
 		relmq__buf_reset(&sql);
 		add_questions(&sql, f, all + first, relmq__min(count - first, PAGE_IDS));
-		add_required_tables(&sql);
+		add_inbox(&sql);
+		add_deferred(&sql, &f->deferred);
+		add_parked(&sql);
 		if (f->has_failures)
 			add_failures(&sql, f->has_losses);
 		if (f->has_actions)

@@ -1,33 +1,13 @@
-/* admin/lookup/where.h - finds the state of messages in relmq's tables, by id. Takes no lock, reads no payload, and
- * does not ask the broker. One SELECT searches all the tables, for up to 1,000 ids, so a message that moves from one
- * table to another meanwhile is not missed. */
+/* admin/lookup/where.h - answers what a message is doing, by its id. README.md says which row counts if several tables
+ * know it. Takes no lock, reads no payload, and does not ask the broker. One SELECT searches all the tables, for up to
+ * 1,000 ids, so a message that moves from one table to another meanwhile is not missed. */
 #ifndef RELMQ_ADMIN_LOOKUP_WHERE_H
 #define RELMQ_ADMIN_LOOKUP_WHERE_H
 
+#include "admin/lookup/state.h"
 #include "outbox/status.h"
 #include "records/queues/queue_row.h"
-
-/* README.md says which state counts if several tables know a message. */
-typedef enum relmq__where_state {
-	RELMQ__IS_UNKNOWN,  /* in a queue or a handler, lost, forgotten, or known only to another database */
-	RELMQ__IS_STARTED,  /* a handler began, and no outcome is recorded */
-	RELMQ__IS_RETRYING, /* its retry is due at at_us, but it has no row in message_deferred */
-	RELMQ__IS_REPLAYED, /* replayed at at_us, and no outcome is recorded since */
-	RELMQ__IS_LOST,     /* was parked, and may be gone: a loss of its queue was noticed at at_us */
-	RELMQ__IS_UNSENT,   /* in the outbox, as are REFUSED and ABANDONED messages */
-	RELMQ__IS_REFUSED,  /* the outbox row is FAILED, and no operator has made it due since */
-	RELMQ__IS_ABANDONED,
-	RELMQ__IS_PARKED, /* in the parking queue. From this state on, the message has reached its queue. */
-	RELMQ__IS_PARKED_IN_TABLE,
-	RELMQ__IS_TO_BE_REPLAYED, /* in message_parked, with a time for its replay */
-	RELMQ__IS_DEFERRED,
-	RELMQ__IS_RUNNING, /* leased to an external handler */
-	RELMQ__IS_DROPPED,
-	RELMQ__IS_ANSWERED, /* a saga's command that the consumer gave up on */
-	RELMQ__IS_REPLACED, /* a repair has replaced the message */
-	RELMQ__IS_PREEMPTED,
-	RELMQ__IS_DONE /* finished at at_us */
-} relmq__where_state;
+#include "records/waiting/deferred_state.h"
 
 typedef struct relmq__where {
 	/* Input; the texts are borrowed. With the queue "", only `inbox` and the outbox are searched. */
@@ -35,8 +15,8 @@ typedef struct relmq__where {
 	size_t id_len;
 	const char *queue, *inbox; /* inbox NULL: the name that the queue has in the inbox */
 	/* Result. Times are since 1970, by the database's clock; 0: none. */
-	relmq__where_state state;
-	int64_t at_us;
+	relmq__message_state state;
+	int64_t at_us; /* of a done, replayed or lost message: when that was; of RETRYING_ELSEWHERE: when it is due */
 	int64_t failed_us, handled_us; /* in any state: the last failure; the last time that a handler had the id */
 	bool is_redirected;            /* since its last failure, a replay has had another destination than the queue */
 	int64_t rank, since_us;        /* private: of the row that gave `state` */
@@ -62,7 +42,8 @@ typedef struct relmq__finder {
 	const relmq__settings *settings;
 	relmq__queue_rows queues;
 	bool has_failures, has_actions, has_losses; /* message_failure, message_action and relmq_loss can be read */
-	MYSQL_RES *names;                           /* private: the consumers' names in the inbox */
+	relmq__deferred_sql deferred;
+	MYSQL_RES *names; /* private: the consumers' names in the inbox */
 } relmq__finder;
 
 /** Borrows `db` and `s`. Free `f` also after a failure. */

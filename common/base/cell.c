@@ -1,20 +1,63 @@
 /* base/cell.c - escapes text character by character, and cuts or pads it to a width. */
 #include "base/cell.h"
 
+#include <locale.h>
+#include <pthread.h>
 #include <string.h>
+#include <wchar.h>
 
 #include "base/utf8.h"
 
-/* Prints at most `width` characters and sets `*used` to their number. Returns the bytes consumed. */
+static locale_t utf8; /* the texts are UTF-8, whatever the process's own locale is */
+
+static void open_locale(void)
+{
+	utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t) 0);
+}
+
+/* The columns that a character of `n` bytes takes. One that is not printed takes that of its stand-in. */
+static int columns_of(const char *character, size_t n)
+{
+	static pthread_once_t once = PTHREAD_ONCE_INIT;
+	if (n <= 1 || !relmq__utf8_plain(character, n))
+		return 1;
+
+	wchar_t wide = 0;
+	(void) pthread_once(&once, open_locale);
+	locale_t former = uselocale(utf8);
+	int columns = mbrtowc(&wide, character, n, &(mbstate_t){}) == n ? wcwidth(wide) : -1;
+	(void) uselocale(former);
+	return columns >= 0 ? columns : 1;
+}
+
+int relmq__cell_width(const char *text, size_t len)
+{
+	int columns = 0;
+	for (size_t i = 0; i < len;) {
+		size_t n = relmq__utf8_width(text + i, len - i);
+		columns += columns_of(text + i, n);
+		i += n != 0 ? n : 1;
+	}
+	return columns;
+}
+
+/* Prints as many characters as fit into `width` columns, and sets `*used` to their columns. Returns the bytes
+ * consumed. */
 static size_t print_cut(FILE *out, const char *text, size_t len, int width, int *used)
 {
 	size_t i = 0;
-	for (*used = 0; i < len && *used < width; ++*used) {
+	*used = 0;
+	while (i < len) {
 		size_t n = relmq__utf8_width(text + i, len - i);
+		int columns = columns_of(text + i, n);
+		if (columns > width - *used)
+			break;
+
 		if (!relmq__utf8_plain(text + i, n))
 			(void) putc(n == 0 ? '?' : '.', out);
 		else
 			(void) fwrite(text + i, 1, n, out);
+		*used += columns;
 		i += n != 0 ? n : 1;
 	}
 	return i;

@@ -9,7 +9,9 @@
 
 enum { RELMQ__AGE_SIZE = 24 };
 
-/** Prints a table cell, cut or padded to `width` characters. An unprintable character becomes '.', and a byte that is
+/** The columns of a terminal that the text takes as a cell: two for a Chinese character, none for an accent. */
+int relmq__cell_width(const char *text, size_t len);
+/** Prints a table cell, cut or padded to `width` columns. An unprintable character becomes '.', and a byte that is
  *  not UTF-8 becomes '?'. */
 void relmq__cell_print(FILE *out, const char *text, size_t len, int width);
 /** Prints the last cell of a line and the newline. The cell is not padded; "..." marks a cut. */

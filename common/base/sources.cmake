@@ -7,6 +7,7 @@ list(APPEND relmq_library_sources
     common/base/clock.c
     common/base/code_span.c
     common/base/contact.c
+    common/base/decimal.c
     common/base/error.c
     common/base/failpoint.c
     common/base/fallback.c
@@ -15,6 +16,7 @@ list(APPEND relmq_library_sources
     common/base/histogram.c
     common/base/host.c
     common/base/idset.c
+    common/base/instant.c
     common/base/log.c
     common/base/log_json.c
     common/base/log_output.c

@@ -2,7 +2,6 @@
  * Retry-After. */
 #include "http/client.h"
 
-#include <ctype.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,7 +12,10 @@
 #include <relmq/version.h>
 
 #include "base/base64.h"
+#include "base/decimal.h"
 #include "base/fit.h"
+#include "base/instant.h"
+#include "base/minmax.h"
 #include "base/redact.h"
 
 /* --- secrets ---------------------------------------------------------------------------------- */
@@ -225,51 +227,38 @@ bool relmq__http2_is_sound(void)
 
 /* --- Retry-After ------------------------------------------------------------------------------ */
 
-/* Reads "Z", "+01:00", "+0100" or "+01". The strptime() of musl has no %z for these. */
-static bool read_offset(const char *text, long *east_s)
-{
-	struct tm zone = { 0 };
-	text += strspn(text, " \t");
-	const char *rest = text[0] == '+' || text[0] == '-' ? strptime(text + 1, "%H", &zone) : NULL;
-	if (rest != NULL)
-		(void) strptime(rest + (rest[0] == ':'), "%M", &zone);
-	*east_s = (text[0] == '-' ? -60L : 60L) * (60 * zone.tm_hour + zone.tm_min);
-	return rest != NULL || text[0] == 'Z';
-}
-
 /* An HTTP date, or one of RFC 3339. -1: neither. */
 static time_t read_date(const char *value)
 {
-	struct tm parts = { 0 };
-	long east_s;
-	const char *rest = strptime(value, "%Y-%m-%dT%H:%M:%S", &parts);
-	if (rest == NULL || !read_offset(rest + strspn(rest, ".0123456789"), &east_s))
-		return curl_getdate(value, NULL);
-	return timegm(&parts) - east_s;
+	relmq__instant t;
+	size_t len = strcspn(value, "\r\n");
+	if (relmq__instant_read(&t, value, len) && t.has_zone)
+		return (time_t) (t.us / 1'000'000);
+	return curl_getdate(value, NULL); /* knows HTTP's obsolete forms */
 }
 
 /* Beyond the standard, services send a fraction, the unit, the header twice in one line, or seconds since 1970. */
 int64_t relmq__http_retry_after_ms(const char *value)
 {
-	enum { WAIT_MAX_S = 30 * 86400, YEAR_2001_S = 1'000'000'000 };
-	char *end;
-	int64_t seconds = strtoll(value, &end, 10), ms = 0;
-	if (*end == '.' && value[0] != '-') {
-		end++;
-		for (int64_t worth = 100; isdigit((unsigned char) *end); end++, worth /= 10)
-			ms += (*end - '0') * worth;
+	enum : int64_t { WAIT_MAX_S = 30 * 86400, YEAR_2001_S = 1'000'000'000, SECONDS_DIGITS = 12 };
+	relmq__decimal number;
+
+	value += strspn(value, " \t");
+	const char *end = value + relmq__decimal_take(&number, value, strlen(value));
+	const char *unit = end + strspn(end, " \t");
+	bool is_number = end > value && (strchr(",;\r\n", unit[*unit == 's']) != NULL || strncmp(unit, "sec", 3) == 0);
+
+	int64_t ms = 0;
+	if (!is_number) {
+		ms = (read_date(value) - time(NULL)) * 1000;
+	} else if (!number.negative) {
+		long digits = relmq__min(relmq__decimal_whole_digits(&number), SECONDS_DIGITS) + 3;
+		for (long i = 0; i < digits; i++)
+			ms = ms * 10 + (relmq__decimal_digit(&number, i) - '0');
+		if (ms >= YEAR_2001_S * 1000)
+			ms -= time(NULL) * 1000;
 	}
-
-	end += strspn(end, " \t");
-	bool is_number = end > value && (strchr(",;\r\n", end[*end == 's']) != NULL || strncmp(end, "sec", 3) == 0);
-	if (!is_number)
-		seconds = read_date(value);
-	if (!is_number || seconds >= YEAR_2001_S)
-		seconds -= time(NULL);
-
-	if (seconds < 0)
-		return 0;
-	return seconds < WAIT_MAX_S ? seconds * 1000 + ms : WAIT_MAX_S * INT64_C(1000);
+	return relmq__min(relmq__max(ms, 0), WAIT_MAX_S * 1000);
 }
 
 static size_t on_header(const char *line, size_t size, size_t n, void *wait_ms)

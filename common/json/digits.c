@@ -1,25 +1,16 @@
-/* json/digits.c - counts the significant digits of each number, and quotes the numbers that have too many. */
+/* json/digits.c - quotes the numbers that have more digits than a parser keeps. */
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/decimal.h"
 #include "json/text.h"
 
 enum {
 	DOUBLE_DIGITS = 15,    /* decimal digits that a double always keeps (DBL_DIG)        */
 	DOUBLE_EXPONENT = 290, /* a double keeps DOUBLE_DIGITS from 1e-290 to 1e290 */
-	EXPONENT_MAX = 100000, /* a larger exponent is not read to its end */
 	INT64_DIGITS = 19
 };
-
-typedef struct number {
-	size_t len;           /* 0: the text is not a number */
-	bool whole;           /* neither fraction nor exponent */
-	const char *digits;   /* start of the integer part */
-	size_t integer_count; /* digits in the integer part */
-	size_t significant;   /* digits from the first to the last that is not 0 */
-	long magnitude;       /* power of ten of the first significant digit */
-} number;
 
 static bool is_digit(char c)
 {
@@ -34,83 +25,29 @@ static size_t count_digits(const char *at, const char *end)
 	return (size_t) (at - from);
 }
 
-static void find_significant(number *x, const char *at, const char *end)
+/* The length of the number at `text`, by the grammar of JSON; 0: there is none. */
+static size_t read_number(relmq__decimal *x, const char *text, const char *end)
 {
-	size_t seen = 0; /* digits since the first non-zero digit */
-	long place = (long) x->integer_count - 1;
-
-	for (; at < end; at++) {
-		if (*at == '.')
-			continue;
-		if (seen == 0 && *at != '0')
-			x->magnitude = place;
-		if (seen > 0 || *at != '0')
-			seen++;
-		if (*at != '0')
-			x->significant = seen;
-		place--;
-	}
+	size_t len = relmq__decimal_take(x, text, (size_t) (end - text));
+	return x->is_json ? len : 0;
 }
 
-static const char *read_exponent(number *x, const char *at, const char *end)
+static bool fits(const relmq__decimal *x, const char *text)
 {
-	bool negative = false;
-	long value = 0;
-	at++;
-	if (at < end && (*at == '+' || *at == '-'))
-		negative = *at++ == '-';
-
-	size_t n = count_digits(at, end);
-	for (size_t i = 0; i < n && value < EXPONENT_MAX; i++)
-		value = value * 10 + (at[i] - '0');
-	x->magnitude += negative ? -value : value;
-	return n > 0 ? at + n : NULL;
-}
-
-/* Reads a number by the grammar of JSON: no leading zeros, digits on both sides of the point. */
-static number read_number(const char *text, const char *end)
-{
-	number x = { .whole = true };
-	const char *at = text < end && *text == '-' ? text + 1 : text;
-	x.digits = at;
-	x.integer_count = count_digits(at, end);
-	if (x.integer_count == 0 || (x.integer_count > 1 && *at == '0'))
-		return (number){ 0 };
-
-	at += x.integer_count;
-	if (at < end && *at == '.') {
-		size_t n = count_digits(at + 1, end);
-		if (n == 0)
-			return (number){ 0 };
-		at += n + 1;
-		x.whole = false;
-	}
-
-	find_significant(&x, x.digits, at);
-	if (at < end && (*at == 'e' || *at == 'E')) {
-		at = read_exponent(&x, at, end);
-		x.whole = false;
-	}
-
-	x.len = at != NULL ? (size_t) (at - text) : 0;
-	return x;
-}
-
-static bool fits(const number *x, bool negative)
-{
-	if (x->significant == 0)
+	long whole = relmq__decimal_whole_digits(x);
+	if (x->count == 0)
 		return true;
-	if (x->whole)
-		return x->integer_count < INT64_DIGITS ||
-		    (x->integer_count == INT64_DIGITS &&
-		        memcmp(x->digits, negative ? "9223372036854775808" : "9223372036854775807", INT64_DIGITS) <= 0);
-	return x->significant <= DOUBLE_DIGITS && labs(x->magnitude) <= DOUBLE_EXPONENT;
+	if (!x->plain)
+		return x->count <= DOUBLE_DIGITS && labs(whole - 1) <= DOUBLE_EXPONENT;
+
+	const char *most = x->negative ? "-9223372036854775808" : "9223372036854775807";
+	return whole < INT64_DIGITS || (whole == INT64_DIGITS && memcmp(text, most, strlen(most)) <= 0);
 }
 
 bool relmq__json_number_fits(const char *text, size_t n)
 {
-	number x = read_number(text, text + n);
-	return x.len == n && n > 0 && fits(&x, text[0] == '-');
+	relmq__decimal x;
+	return n > 0 && read_number(&x, text, text + n) == n && fits(&x, text);
 }
 
 /* Returns the position after the string that begins at `at`, or `end`. */
@@ -146,21 +83,22 @@ void relmq__json_keep_digits(const char *text, size_t n, relmq__buf *out, bool *
 			continue;
 		}
 
-		number x = read_number(at, end);
-		if (x.len == 0) { /* not a number: skip all the digits, or the time would be quadratic */
+		relmq__decimal x;
+		size_t len = read_number(&x, at, end);
+		if (len == 0) { /* not a number: skip all the digits, or the time would be quadratic */
 			at += 1 + count_digits(at + 1, end);
 			continue;
 		}
 
-		if (ends_value(at + x.len, end) && !fits(&x, *at == '-')) {
+		if (ends_value(at + len, end) && !fits(&x, at)) {
 			relmq__buf_add(out, copied, (size_t) (at - copied));
 			relmq__buf_add(out, "\"", 1);
-			relmq__buf_add(out, at, x.len);
+			relmq__buf_add(out, at, len);
 			relmq__buf_add(out, "\"", 1);
-			copied = at + x.len;
+			copied = at + len;
 			*changed = true;
 		}
-		at += x.len;
+		at += len;
 	}
 
 	if (*changed)

@@ -13,14 +13,17 @@
 
 #include "base/error.h"
 #include "base/fit.h"
+#include "base/hash.h"
 #include "base/log.h"
 #include "base/loops.h"
 #include "base/minmax.h"
 #include "base/redact.h"
 #include "mq/fields.h"
+#include "settings/config.h"
 #include "settings/login.h"
 
 enum { LOGIN_BYTES = 1024 }; /* more than the login's frame takes without the password */
+enum { LOOK_MS = 250 };      /* between two looks at a connection's files */
 
 static struct timeval to_timeval(int64_t ms)
 {
@@ -323,6 +326,24 @@ static relmq_code open_as(relmq__conn *c, const char *name, const relmq__login *
 	if (code != RELMQ_OK)
 		relmq__conn_close(c, false);
 	return code;
+}
+
+uint64_t relmq__conn_read_files(relmq__conn *c, uint64_t *tls_version)
+{
+	char joined[PATH_MAX];
+	const relmq__rabbitmq_settings *s = c->settings;
+	const char *const paths[RELMQ__LOGIN_FILES] = { relmq__secret_path(s->password_file, s->credential, joined),
+		s->tls.cert_file, s->tls.key_file, s->tls.ca_file };
+	uint64_t parts[RELMQ__LOGIN_FILES + 1] = { [RELMQ__LOGIN_FILES] = relmq__hash(s->user, strlen(s->user)) };
+
+	for (size_t i = 0; i < (s->tls.enabled ? RELMQ__LOGIN_FILES : 1); i++) {
+		(void) relmq__file_changed(&c->login.files[i], paths[i]);
+		parts[i] = c->login.files[i].content;
+	}
+
+	c->login.look_at_ms = relmq__now_ms() + LOOK_MS;
+	*tls_version = relmq__hash(parts + 1, sizeof(parts) - sizeof(parts[0]));
+	return relmq__hash(parts, sizeof(parts));
 }
 
 /* Opens the connection to the broker of c->hosts. The files' version is read before the files themselves, so that no

@@ -83,7 +83,7 @@ void relmq__conn_follow_files(relmq__conn *c, bool may_update);
 bool relmq__conn_is_outdated(const relmq__conn *c);
 /** Whether the broker may by now refuse whatever needs a right, because the login's token has expired. */
 bool relmq__conn_token_has_expired(const relmq__conn *c);
-/** For renewal.c and connection.c: the version of the files as they are now; and that login. */
+/** For renewal.c: the version of the files as they are now; and that login. */
 uint64_t relmq__conn_read_files(relmq__conn *c, uint64_t *tls_version);
 [[nodiscard]] relmq_code relmq__conn_try_new_files(const relmq__conn *c, relmq__error *err);
 

@@ -9,14 +9,12 @@
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/fallback.h"
-#include "base/hash.h"
 #include "base/log.h"
 #include "mq/connection.h"
 #include "settings/config.h"
 #include "settings/login.h"
 
 enum {
-	LOOK_MS = 250,      /* between two looks at a connection's files */
 	ACCEPTED_MS = 2000, /* how long a good login counts for other connections */
 	RETRY_FIRST_MS = 1000,
 	RETRY_MAX_MS = 30000,
@@ -39,24 +37,6 @@ static const char fallback_key[] = "rabbitmq";
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static trial trials[TRIALS];
-
-uint64_t relmq__conn_read_files(relmq__conn *c, uint64_t *tls_version)
-{
-	char joined[PATH_MAX];
-	const relmq__rabbitmq_settings *s = c->settings;
-	const char *const paths[RELMQ__LOGIN_FILES] = { relmq__secret_path(s->password_file, s->credential, joined),
-		s->tls.cert_file, s->tls.key_file, s->tls.ca_file };
-	uint64_t parts[RELMQ__LOGIN_FILES + 1] = { [RELMQ__LOGIN_FILES] = relmq__hash(s->user, strlen(s->user)) };
-
-	for (size_t i = 0; i < (s->tls.enabled ? RELMQ__LOGIN_FILES : 1); i++) {
-		(void) relmq__file_changed(&c->login.files[i], paths[i]);
-		parts[i] = c->login.files[i].content;
-	}
-
-	c->login.look_at_ms = relmq__now_ms() + LOOK_MS;
-	*tls_version = relmq__hash(parts + 1, sizeof(parts) - sizeof(parts[0]));
-	return relmq__hash(parts, sizeof(parts));
-}
 
 /* The broker checks its limit of connections after the credentials, and the old connection will make room. */
 static void log_in(const relmq__conn *c, trial *t)

@@ -5,18 +5,6 @@
 #include <string.h>
 
 #include "base/cell.h"
-#include "base/utf8.h"
-
-/* Counts characters as base/cell.h prints them: a byte that is not UTF-8 is one character. */
-static int count_characters(const char *text, size_t len)
-{
-	int count = 0;
-	for (size_t i = 0; i < len; count++) {
-		size_t n = relmq__utf8_width(text + i, len - i);
-		i += n != 0 ? n : 1;
-	}
-	return count;
-}
 
 static void print_cell(const relmq__table *t, const relmq__table_column *c, const char *text, size_t len)
 {
@@ -27,7 +15,7 @@ static void print_cell(const relmq__table *t, const relmq__table_column *c, cons
 
 	int width = c->width;
 	if (c->whole || c->right || c->open) {
-		int needed = count_characters(text, len);
+		int needed = relmq__cell_width(text, len);
 		if (c->right && needed < width)
 			(void) fprintf(t->out, "%*s", width - needed, "");
 		if (c->right || needed > width)
@@ -73,7 +61,7 @@ void relmq__table_age(relmq__table *t, int64_t s)
 
 void relmq__table_fit(relmq__table_column *c, const char *text)
 {
-	int title = (int) strlen(c->title), needed = count_characters(text, strlen(text));
+	int title = (int) strlen(c->title), needed = relmq__cell_width(text, strlen(text));
 	if (c->width < title)
 		c->width = title;
 	if (c->width < needed)

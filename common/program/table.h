@@ -13,7 +13,7 @@
 
 typedef struct relmq__table_column {
 	const char *title; /* "" in the first column: no heading. NULL ends the columns */
-	int width;         /* in characters; a longer text is cut */
+	int width;         /* on the terminal; a longer text is cut */
 	bool whole;        /* never cut: a longer text pushes the rest of its line to the right */
 	bool right;        /* aligned at the right, and never cut */
 	bool hidden;       /* its cells are taken but not printed; not for the last column */

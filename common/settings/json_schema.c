@@ -126,7 +126,7 @@ static void add_members(relmq__buf *b, const relmq__config_key *table)
 			relmq__json_string(b, NULL, k->key);
 	relmq__json_end_array(b);
 
-	if (table->type != RELMQ__CONFIG_CHOICE || strcmp(table->key, "kind") != 0)
+	if (table->key == NULL || table->type != RELMQ__CONFIG_CHOICE || strcmp(table->key, "kind") != 0)
 		return;
 	relmq__json_array(b, "allOf");
 	for (const char *const *kind = table->choices; *kind != NULL; kind++)

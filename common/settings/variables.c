@@ -209,7 +209,7 @@ void relmq__variables_show(const relmq__settings *s, const relmq__sources *from,
 
 bool relmq__variables_ask_for_json(const relmq__sources *from)
 {
-	const char *format = value_of(find("RELMQ_LOG_FORMAT"));
+	const char *format = value_of(&(variable){ .name = "RELMQ_LOG_FORMAT" });
 	if (format == NULL)
 		format = json_string_value(in_file(from, "log.format"));
 	return format != NULL && strncmp(format, "json", 4) == 0;

@@ -71,7 +71,7 @@ static void add_row(relmq__deferred *deferred, const relmq_delivery *d, int64_t 
 	int64_t pause_ms = d->call.failed ? d->not_before_ms - relmq__now_ms() : 0;
 	const relmq__deferred_history none = { 0 }, history = relmq__delivery_stored_history(d);
 
-	bool in_file = d->body.place == RELMQ__BODY_IN_FILE;
+	bool in_file = d->body.storage == RELMQ__BODY_IN_FILE;
 	size_t len = d->msg->body.len;
 	char *copy = in_file ? malloc(len) : NULL;
 

@@ -97,12 +97,12 @@ static void give_room(relmq__bodies *b, int64_t at, int64_t n)
 void relmq__bodies_store(relmq__bodies *b, relmq_delivery *d)
 {
 	int64_t n = (int64_t) d->msg->body.len;
-	if (d->body.place == RELMQ__BODY_IN_FILE)
+	if (d->body.storage == RELMQ__BODY_IN_FILE)
 		return;
 
-	if (d->body.place == RELMQ__BODY_UNCOUNTED)
+	if (d->body.storage == RELMQ__BODY_UNCOUNTED)
 		atomic_fetch_add(&b->held, n);
-	d->body.place = RELMQ__BODY_IN_MEMORY;
+	d->body.storage = RELMQ__BODY_IN_MEMORY;
 
 	if (atomic_load(&b->held) <= b->max_bytes || n < FILE_MIN_BYTES)
 		return;
@@ -119,14 +119,14 @@ void relmq__bodies_store(relmq__bodies *b, relmq_delivery *d)
 
 	relmq__msg_body_unload(d->msg);
 	relmq__fallback_end(RELMQ__FALLBACK_BODIES_IN_MEMORY, b->directory);
-	d->body.place = RELMQ__BODY_IN_FILE;
+	d->body.storage = RELMQ__BODY_IN_FILE;
 	atomic_fetch_sub(&b->held, n);
 }
 
 relmq_code relmq__bodies_fetch(relmq__bodies *b, relmq_delivery *d, relmq__error *err)
 {
 	size_t n = d->msg->body.len;
-	if (d->body.place != RELMQ__BODY_IN_FILE)
+	if (d->body.storage != RELMQ__BODY_IN_FILE)
 		return RELMQ_OK;
 
 	if (!relmq__msg_body_reserve(d->msg, n))
@@ -138,7 +138,7 @@ relmq_code relmq__bodies_fetch(relmq__bodies *b, relmq_delivery *d, relmq__error
 		    "a message that waited in a file in %s cannot be read: %s", b->directory, strerror(errno));
 
 	give_room(b, d->body.file_at, (int64_t) n);
-	d->body.place = RELMQ__BODY_IN_MEMORY;
+	d->body.storage = RELMQ__BODY_IN_MEMORY;
 	atomic_fetch_add(&b->held, (int64_t) n);
 	return RELMQ_OK;
 }
@@ -151,9 +151,9 @@ bool relmq__bodies_read(const relmq__bodies *b, const relmq_delivery *d, size_t 
 void relmq__bodies_forget(relmq__bodies *b, relmq_delivery *d)
 {
 	int64_t n = (int64_t) d->msg->body.len;
-	if (d->body.place == RELMQ__BODY_IN_FILE)
+	if (d->body.storage == RELMQ__BODY_IN_FILE)
 		give_room(b, d->body.file_at, n);
-	else if (d->body.place == RELMQ__BODY_IN_MEMORY)
+	else if (d->body.storage == RELMQ__BODY_IN_MEMORY)
 		atomic_fetch_sub(&b->held, n);
-	d->body.place = RELMQ__BODY_UNCOUNTED;
+	d->body.storage = RELMQ__BODY_UNCOUNTED;
 }

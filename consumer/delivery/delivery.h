@@ -45,11 +45,11 @@ typedef struct relmq__channel_state { /* one channel of the receiver, as other t
 	struct relmq__channel *owner; /* only for the receiver */
 } relmq__channel_state;
 
-typedef enum relmq__body_place {
+typedef enum relmq__body_storage {
 	RELMQ__BODY_UNCOUNTED, /* in `msg`, and not counted against consumer.memory */
 	RELMQ__BODY_IN_MEMORY,
 	RELMQ__BODY_IN_FILE
-} relmq__body_place;
+} relmq__body_storage;
 
 typedef enum relmq__saga_role {
 	RELMQ__ROLE_NONE, /* an ordinary message */
@@ -58,11 +58,11 @@ typedef enum relmq__saga_role {
 	RELMQ__ROLE_SAGA_UNDO /* the saga's own undo, which has no command */
 } relmq__saga_role;
 
-typedef enum relmq__retry_place { /* the list of message_deferred in which a message waits after RETRY */
+typedef enum relmq__retry_list {  /* the list of message_deferred in which a message waits after RETRY */
 	RELMQ__WAITS_IN_OWN_LIST, /* a list of its own, which holds nothing back */
 	RELMQ__WAITS_WITH_KEY,    /* its key's list, where the later messages of its key wait behind it */
 	RELMQ__WAITS_IN_NEW_LIST  /* its row leaves its key's list for one of its own, so that its key goes on */
-} relmq__retry_place;
+} relmq__retry_list;
 
 typedef enum relmq__delivery_path { /* where the receiver got a delivery, and whom it gave it to */
 	RELMQ__QUEUE_TO_WORKER,
@@ -124,7 +124,7 @@ struct relmq_delivery {
 	struct {
 		uint64_t hash;  /* of the order key, else of the id */
 		uint64_t order; /* equal for deliveries of one key and queue, which keep their order */
-		relmq__retry_place on_retry;
+		relmq__retry_list on_retry;
 		bool one_per_batch; /* a batch has only one message of the key */
 		bool whole_queue;   /* the message keeps its order with all others, whatever its business key */
 		bool unordered;     /* the message has no key, or had none when its row was written */
@@ -274,7 +274,7 @@ struct relmq_delivery {
 
 	/* Owner: bodies.c. */
 	struct {
-		relmq__body_place place;
+		relmq__body_storage storage;
 		int64_t file_at;
 	} body;
 };

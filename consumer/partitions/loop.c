@@ -35,9 +35,11 @@ typedef struct router {
 	int64_t report_at_ms, stop_by_ms;
 } router;
 
+/* NOLINTBEGIN(bugprone-assignment-in-if-condition): the `if` lets the caller's block skip queues without a route */
 #define EACH_ROUTE(t, r)                                      \
 	for (size_t at = 0; at < (t)->env->queue_count; at++) \
 		if (((r) = (t)->routes[at]) != NULL)
+/* NOLINTEND(bugprone-assignment-in-if-condition) */
 
 /* --- routes ---------------------------------------------------------------------------------- */
 

@@ -143,7 +143,7 @@ static bool is_in_list_of_key(const relmq_delivery *d)
 }
 
 /* A message that has used an attempt in its key's list stays there, also if the queue has stopped holding keys. */
-static relmq__retry_place retry_place(const relmq__work_queue *q, const relmq_delivery *d)
+static relmq__retry_list retry_place(const relmq__work_queue *q, const relmq_delivery *d)
 {
 	bool holds_key = relmq__delivery_order_key(d).len > 0 && atomic_load(&q->agreed.holds_keys);
 	if (d->row.key_batch == NULL)

@@ -141,7 +141,7 @@ void relmq__mailboxes_finish(relmq__mailboxes *m, relmq_delivery *d)
 
 	/* The receiver may be waiting for the broker. Meanwhile the workers would move all waiting bodies from the file
 	 * into its mailbox. */
-	if (d->row.key_batch == NULL && d->body.place != RELMQ__BODY_IN_FILE) {
+	if (d->row.key_batch == NULL && d->body.storage != RELMQ__BODY_IN_FILE) {
 		relmq__bodies_forget(&m->bodies, d);
 		relmq__msg_body_unload(d->msg);
 	}

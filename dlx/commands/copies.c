@@ -32,7 +32,10 @@ bool relmq__copies_add(relmq__copies *c, const relmq__msg *msg)
 	if (!relmq__array_make_room(&c->all, c->count, &c->room, sizeof(*c->all)))
 		return false;
 	c->sorted = false;
-	return read_name(msg, &c->all[c->count]) && ++c->count > 0;
+	if (!read_name(msg, &c->all[c->count]))
+		return false;
+	c->count++;
+	return true;
 }
 
 static int by_name(const void *a, const void *b)

@@ -23,19 +23,19 @@
 
 enum { BAD_SHOWN = 10, BAD_MAX = 10000 };
 
-typedef struct place {     /* a parking queue */
+typedef struct parking_queue {
 	const char *queue; /* the work queue of this parking queue */
 	char parked[RELMQ__QUEUE_NAME_SIZE];
 	uint64_t wanted; /* records for this queue */
 	relmq__copies copies;
 	bool nomem;
-} place;
+} parking_queue;
 
 typedef struct importing {
 	const relmq__settings *settings;
 	const char *path, *to;
 	bool yes;
-	place *places;
+	parking_queue *queues;
 	relmq__selector selected; /* finds what is parked already; without a broker, its session also inserts */
 	relmq__resend out;
 	relmq__parked_table table;
@@ -51,12 +51,12 @@ typedef struct importing {
 /* --- the file -------------------------------------------------------------------------------- */
 
 /* The parking queue for a record, or NULL with the reason in `why`. */
-static place *place_of(const importing *in, const char *queue, char why[RELMQ__SELECT_WHY_SIZE])
+static parking_queue *queue_of(const importing *in, const char *queue, char why[RELMQ__SELECT_WHY_SIZE])
 {
 	const char *to = in->to != NULL ? in->to : queue;
 	for (size_t i = 0; i < in->settings->dlx.queue_count; i++)
-		if (strcmp(in->places[i].queue, to) == 0)
-			return &in->places[i];
+		if (strcmp(in->queues[i].queue, to) == 0)
+			return &in->queues[i];
 
 	if (to[0] == '\0')
 		(void) snprintf(why, RELMQ__SELECT_WHY_SIZE, "it names no queue: add --queue");
@@ -66,7 +66,7 @@ static place *place_of(const importing *in, const char *queue, char why[RELMQ__S
 }
 
 /* Handles one record of the input, and takes its message. */
-typedef relmq_code (*each_fn)(importing *in, relmq__msg *msg, place *p, relmq__error *err);
+typedef relmq_code (*each_fn)(importing *in, relmq__msg *msg, parking_queue *p, relmq__error *err);
 
 /* For a common mistake in the JSON, `why` gets a plainer text. Returns whether the record breaks off. */
 static bool explain(const relmq__input *input, char why[RELMQ__SELECT_WHY_SIZE])
@@ -90,7 +90,7 @@ static relmq_code read_record(importing *in, each_fn fn, relmq__error *err)
 	const relmq__input *input = &in->input;
 
 	relmq__msg *msg = relmq__parked_from_json(input->record, input->len, &queue, why, sizeof(why));
-	place *p = msg != NULL ? place_of(in, queue, why) : NULL;
+	parking_queue *p = msg != NULL ? queue_of(in, queue, why) : NULL;
 	if (p != NULL)
 		return fn(in, msg, p, err);
 
@@ -139,7 +139,7 @@ static relmq_code read_file(importing *in, each_fn fn, bool count_bad, relmq__er
 
 /* --- checking -------------------------------------------------------------------------------- */
 
-static relmq_code count_line(importing *in, relmq__msg *msg, place *p, relmq__error *err)
+static relmq_code count_line(importing *in, relmq__msg *msg, parking_queue *p, relmq__error *err)
 {
 	(void) in;
 	(void) err;
@@ -150,7 +150,7 @@ static relmq_code count_line(importing *in, relmq__msg *msg, place *p, relmq__er
 
 static relmq__decision note_parked(void *arg, relmq__msg *msg, const relmq__parked *what)
 {
-	place *p = arg;
+	parking_queue *p = arg;
 	(void) what;
 	p->nomem = p->nomem || !relmq__copies_add(&p->copies, msg);
 	return p->nomem ? RELMQ__ENOUGH : RELMQ__KEEP;
@@ -164,7 +164,7 @@ static relmq_code check_input(importing *in, relmq__error *err)
 		    in->bad == BAD_MAX ? "at least " : "", (unsigned long long) in->bad, in->input.name);
 
 	for (size_t i = 0; i < in->settings->dlx.queue_count && code == RELMQ_OK; i++) {
-		place *p = &in->places[i];
+		parking_queue *p = &in->queues[i];
 		relmq__walk w = { .decide = note_parked, .arg = p, .stop = in->stop };
 		in->selected.queue = p->queue;
 		if (p->wanted > 0)
@@ -206,7 +206,7 @@ static relmq_code write_rows(importing *in, relmq__error *err)
 }
 
 /* Adds the message to the INSERT into message_parked, and frees the message. */
-static relmq_code add_row(importing *in, relmq__msg *msg, const place *p, relmq__error *err)
+static relmq_code add_row(importing *in, relmq__msg *msg, const parking_queue *p, relmq__error *err)
 {
 	relmq_code code = relmq__parked_rows_open(&in->selected.rows, err);
 	if (code == RELMQ_OK && !relmq__ladder_park_again(msg, amqp_cstring_bytes(p->parked)))
@@ -227,7 +227,7 @@ static relmq_code add_row(importing *in, relmq__msg *msg, const place *p, relmq_
 	return in->unwritten == RELMQ__TAKE_MAX ? write_rows(in, err) : RELMQ_OK;
 }
 
-static relmq_code send_line(importing *in, relmq__msg *msg, place *p, relmq__error *err)
+static relmq_code send_line(importing *in, relmq__msg *msg, parking_queue *p, relmq__error *err)
 {
 	bool known;
 	if (!relmq__copies_take(&p->copies, msg, &known)) {
@@ -339,12 +339,12 @@ int relmq__dlx_import(const relmq__settings *s, const relmq__args *a)
 	in.path = a->operands[0];
 	in.yes = relmq__args_has(a, "--yes");
 
-	in.places = calloc(s->dlx.queue_count, sizeof(*in.places));
-	if (in.places == NULL)
+	in.queues = calloc(s->dlx.queue_count, sizeof(*in.queues));
+	if (in.queues == NULL)
 		return relmq__program_fail("out of memory");
 	for (size_t i = 0; i < s->dlx.queue_count; i++) {
-		in.places[i].queue = s->dlx.queues[i].queue;
-		relmq__ladder_parked_name(in.places[i].parked, in.places[i].queue);
+		in.queues[i].queue = s->dlx.queues[i].queue;
+		relmq__ladder_parked_name(in.queues[i].parked, in.queues[i].queue);
 	}
 
 	status = run(&in);
@@ -354,7 +354,7 @@ int relmq__dlx_import(const relmq__settings *s, const relmq__args *a)
 	relmq__parked_rows_close(&in.selected.rows);
 	relmq__failure_updates_free(&in.failures);
 	for (size_t i = 0; i < s->dlx.queue_count; i++)
-		relmq__copies_free(&in.places[i].copies);
-	free(in.places);
+		relmq__copies_free(&in.queues[i].copies);
+	free(in.queues);
 	return status;
 }

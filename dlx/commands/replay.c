@@ -55,8 +55,8 @@ static int read_body(replay_job *c, const char *path)
 	FILE *f = fopen(path, "rb");
 	bool too_large = f != NULL && fstat(fileno(f), &facts) == 0 && facts.st_size > BODY_MAX;
 
-	for (size_t n = 1; f != NULL && n > 0 && !too_large && !c->body.failed;) {
-		n = fread(part, 1, sizeof(part), f);
+	while (f != NULL && !feof(f) && !ferror(f) && !too_large && !c->body.failed) {
+		size_t n = fread(part, 1, sizeof(part), f);
 		too_large = c->body.len + n > BODY_MAX;
 		relmq__buf_add(&c->body, part, too_large ? 0 : n);
 	}

@@ -33,7 +33,7 @@ enum {
 
 static const char subject[] = "watch";
 
-typedef struct place {     /* a parking queue */
+typedef struct parking_queue {
 	const char *queue; /* the work queue of this parking queue */
 	relmq__outage outage;
 	relmq__outage silence;  /* the outage in which the queue exists and does not answer */
@@ -41,7 +41,7 @@ typedef struct place {     /* a parking queue */
 	relmq__home home;       /* home.queue is NULL if the queue is not in consumer.queues */
 	uint64_t stuck;         /* messages that stay in the queue, because they are too large for an INSERT */
 	int64_t again_ms;       /* when the queue is walked again, even if it seems to have no new message */
-} place;
+} parking_queue;
 
 typedef struct watch {
 	const relmq__settings *settings;
@@ -56,7 +56,7 @@ typedef struct watch {
 	relmq__parked_table table;
 	relmq__buf failures; /* the messages of `table`, for message_failure */
 	relmq__row_replay back;
-	place *places, *now;
+	parking_queue *queues, *now;
 	size_t place_count;
 	uint64_t kept;        /* messages that this walk has left in the queue as too large */
 	relmq__error failure; /* of an INSERT into message_parked in this walk; RELMQ_OK: none */
@@ -199,7 +199,7 @@ static relmq_code commit(void *arg, relmq__error *err)
 }
 
 /* True: messages were moved, and more may be waiting. */
-static bool move(watch *w, place *p)
+static bool move(watch *w, parking_queue *p)
 {
 	relmq__error err;
 	relmq__walk walk = { .settings = &w->same_host.rabbitmq,
@@ -237,7 +237,7 @@ static bool move(watch *w, place *p)
 }
 
 /* Does the parking queue need a walk? A missing queue has its own outage, and does not delay the other queues. */
-static bool needs_walk(watch *w, place *p)
+static bool needs_walk(watch *w, parking_queue *p)
 {
 	relmq__error err;
 	relmq__queue_info info;
@@ -263,7 +263,7 @@ static bool needs_walk(watch *w, place *p)
 
 /* False if another database consumes the queue: its parked messages must not be moved into this database. If the check
  * itself fails, the messages are moved. */
-static bool is_at_home(watch *w, place *p)
+static bool is_at_home(watch *w, parking_queue *p)
 {
 	relmq__error err;
 	if (p->home.queue == NULL)
@@ -282,7 +282,7 @@ static bool is_at_home(watch *w, place *p)
 /* --- the loop -------------------------------------------------------------------------------- */
 
 /* True: messages were moved. */
-static bool move_if_needed(watch *w, place *p, relmq__error *err)
+static bool move_if_needed(watch *w, parking_queue *p, relmq__error *err)
 {
 	if (!needs_walk(w, p))
 		return false;
@@ -310,7 +310,7 @@ static bool turn(watch *w, relmq__error *err)
 		lost_database(w, err);
 
 	for (size_t i = 0; i < w->place_count && !*w->stop && w->db.mysql != NULL; i++)
-		if (move_if_needed(w, &w->places[i], err))
+		if (move_if_needed(w, &w->queues[i], err))
 			busy = true;
 	return busy;
 }
@@ -368,21 +368,21 @@ static bool set_up(watch *w, const relmq__settings *s, const char *queue)
 	w->database.where = w->db.hosts.text;
 	w->rabbitmq.where = w->conn.hosts.text;
 
-	w->places = calloc(s->dlx.queue_count, sizeof(*w->places));
-	for (size_t i = 0; i < s->dlx.queue_count && w->places != NULL && has_broker(w); i++) {
+	w->queues = calloc(s->dlx.queue_count, sizeof(*w->queues));
+	for (size_t i = 0; i < s->dlx.queue_count && w->queues != NULL && has_broker(w); i++) {
 		const char *name = s->dlx.queues[i].queue;
 		if (queue != NULL && strcmp(queue, name) != 0)
 			continue;
-		w->places[w->place_count++] = (place){ .queue = name,
+		w->queues[w->place_count++] = (parking_queue){ .queue = name,
 			.outage = RELMQ__OUTAGE_INIT(subject, name),
 			.silence = RELMQ__OUTAGE_INIT(subject, name),
 			.stranger = RELMQ__OUTAGE_INIT(subject, name),
 			.home.queue = relmq__settings_consumed(s, name) != NULL ? name : NULL };
 	}
 
-	if (w->places != NULL && w->place_count > 0)
-		w->majority = (relmq__majority){ .settings = s, .queue = w->places[0].queue };
-	return w->places != NULL;
+	if (w->queues != NULL && w->place_count > 0)
+		w->majority = (relmq__majority){ .settings = s, .queue = w->queues[0].queue };
+	return w->queues != NULL;
 }
 
 int relmq__dlx_watch(const relmq__settings *s, const relmq__args *a)
@@ -405,6 +405,6 @@ int relmq__dlx_watch(const relmq__settings *s, const relmq__args *a)
 	relmq__buf_free(&w.failures);
 	relmq__conn_close(&w.conn, true);
 	relmq__db_close(&w.db);
-	free(w.places);
+	free(w.queues);
 	return status;
 }

@@ -69,11 +69,10 @@ static outcome run(shop *s, const char *sql)
 /* The one number that `sql` selects. */
 static outcome number(shop *s, const char *sql, long long *value)
 {
-	MYSQL_RES *result = NULL;
-	MYSQL_ROW row;
-	if (mysql_query(s->db, sql) != 0 || (result = mysql_store_result(s->db)) == NULL)
+	MYSQL_RES *result = mysql_query(s->db, sql) == 0 ? mysql_store_result(s->db) : NULL;
+	if (result == NULL)
 		return failed(s);
-	row = mysql_fetch_row(result);
+	MYSQL_ROW row = mysql_fetch_row(result);
 	bool there = row != NULL && row[0] != NULL;
 	if (there)
 		*value = strtoll(row[0], NULL, 10);

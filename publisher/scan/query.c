@@ -88,7 +88,7 @@ static void build_small(relmq__scan *s, const relmq__lease *lease)
 
 /* A row that waits for its key or for a paused destination stays due, and thousands may stand before the rows that can
  * be sent. So each scan reads one page, from where the last page ended. */
-static void due(relmq__scan *s, const relmq__lease *lease, const char *status, const relmq__due_place *from)
+static void due(relmq__scan *s, const relmq__lease *lease, const char *status, const relmq__due_cursor *from)
 {
 	range_of_due(s, status);
 
@@ -106,7 +106,7 @@ static void due(relmq__scan *s, const relmq__lease *lease, const char *status, c
  * the start. */
 static void walk_on(relmq__scan *s, const relmq__query_result *v)
 {
-	static const relmq__due_place front = { 0, 0 };
+	static const relmq__due_cursor front = { 0, 0 };
 	if (s->asked != RELMQ__ALL_SHARDS)
 		return;
 	s->due_failed = v->due_failed >= RELMQ__DUE_LIMIT ? v->last_failed : front;
@@ -229,10 +229,10 @@ static bool note(relmq__scan *s, const relmq__candidate *c)
 static void note_due(relmq__query_result *v, const relmq__candidate *c, uint64_t at_us)
 {
 	bool failed = c->status == RELMQ__FAILED;
-	relmq__due_place *last = failed ? &v->last_failed : &v->last_scheduled;
+	relmq__due_cursor *last = failed ? &v->last_failed : &v->last_scheduled;
 	(*(failed ? &v->due_failed : &v->due_scheduled))++;
 	if (at_us > last->at_us || (at_us == last->at_us && c->id > last->id))
-		*last = (relmq__due_place){ at_us, c->id };
+		*last = (relmq__due_cursor){ at_us, c->id };
 }
 
 static bool note_row(relmq__scan *s, relmq__query_result *v, MYSQL_ROW row)

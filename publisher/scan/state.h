@@ -42,9 +42,9 @@ typedef struct relmq__busy_filter {
 } relmq__busy_filter;
 
 /* A position among the due FAILED or SCHEDULED rows. Zero is the start. */
-typedef struct relmq__due_place {
+typedef struct relmq__due_cursor {
 	uint64_t at_us, id;
-} relmq__due_place;
+} relmq__due_cursor;
 
 enum { RELMQ__DUE_LIMIT = 500 }; /* due FAILED, and due SCHEDULED rows that a scan reads */
 
@@ -84,7 +84,7 @@ typedef struct relmq__scan {
 	size_t yield[RELMQ__SHARDS];             /* rows that recent scans chose */
 	relmq__noted_keys failed[RELMQ__SHARDS]; /* keys that have a FAILED row */
 	relmq__busy_filter pass[RELMQ__SHARDS];
-	relmq__due_place due_failed, due_scheduled;
+	relmq__due_cursor due_failed, due_scheduled;
 	relmq__rows_to_take takes;
 	uint64_t rechecked_id; /* the last held row whose destination was read again */
 	int64_t recheck_at_ms;
@@ -139,7 +139,7 @@ typedef struct relmq__query_result {
 	uint32_t unread;                 /* draining shards, a bit each: their PENDING rows were not read */
 	uint64_t epoch[RELMQ__SHARDS];   /* of the relay's lease; 0: the relay does not own the shard */
 	size_t due_failed, due_scheduled;
-	relmq__due_place last_failed, last_scheduled; /* the last due rows that were read */
+	relmq__due_cursor last_failed, last_scheduled; /* the last due rows that were read */
 } relmq__query_result;
 
 /** Limits the next scan to these shards (a bit each). False: the relay owns none of them. */

@@ -84,7 +84,7 @@ int main(int argc, char **argv)
 	for (int i = 1; i <= PARTS; i++) {
 		at[i] = await(&b, &p, pid, rows * i / PARTS);
 		bench_say("%d of %d parts: %.0f/s, %lld KiB resident at most", i, PARTS,
-		    (double) rows / PARTS / (at[i] - at[i - 1]), (long long) bench_peak_kib(pid));
+		    (double) rows / (double) PARTS / (at[i] - at[i - 1]), (long long) bench_peak_kib(pid));
 	}
 	bench_end(&b, &span, pid, "relay", rows);
 	int64_t kib = bench_peak_kib(pid);
@@ -93,8 +93,8 @@ int main(int argc, char **argv)
 	int64_t doubled = p.sent - rows;
 	relmq__conn_close(&p.mq, true);
 	bench_close(&b);
-	double first = (double) rows / PARTS / at[1];
-	double last = (double) rows / PARTS / (at[PARTS] - at[PARTS - 1]);
+	double first = (double) rows / (double) PARTS / at[1];
+	double last = (double) rows / (double) PARTS / (at[PARTS] - at[PARTS - 1]);
 	(void) printf("{\"rows\":%lld,\"per_s\":%.0f,\"first_per_s\":%.0f,\"last_per_s\":%.0f,"
 	              "\"ratio\":%.3f,\"rss_kib\":%lld,\"doubled\":%lld}\n",
 	    (long long) rows, (double) rows / span.seconds, first, last, last / first, (long long) kib,

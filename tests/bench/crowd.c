@@ -67,7 +67,7 @@ static void fill_held(bench *b, int64_t percent)
 static polls watch(bench *b, relmq__db *other, pid_t pid, int64_t seconds)
 {
 	bench_span span;
-	relmq_error err;
+	relmq__error err;
 	bench_begin(b, &span, pid);
 	for (int64_t i = 0; i < seconds; i++) {
 		bench_pause_ms(1000);
@@ -83,7 +83,7 @@ static polls watch(bench *b, relmq__db *other, pid_t pid, int64_t seconds)
 
 static void begin_snapshot(bench *b, relmq__db *other)
 {
-	relmq_error err;
+	relmq__error err;
 	if (relmq__db_open(other, &b->settings.mysql, LOCK_WAIT_S, &err) != RELMQ_OK ||
 	    relmq__db_runf(other, NULL, &err, "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ") != RELMQ_OK ||
 	    relmq__db_runf(other, NULL, &err, "START TRANSACTION WITH CONSISTENT SNAPSHOT") != RELMQ_OK)

@@ -21,7 +21,7 @@ typedef struct command {
 
 static uint32_t parked(bench *b)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__conn mq;
 	relmq__queue_info info = { 0 };
 	bench_connect(b, &mq, "bench");
@@ -88,7 +88,7 @@ int main(int argc, char **argv)
 	bench_close(&b);
 	if (!large)
 		(void) printf("{\"relay_per_s\":%.0f,\"replay_per_s\":%.0f,\"ratio\":%.3f,",
-		    (double) count * BENCH_ROUNDS / relay.seconds, (double) count * BENCH_ROUNDS / replay.seconds,
+		    (double) (count * BENCH_ROUNDS) / relay.seconds, (double) (count * BENCH_ROUNDS) / replay.seconds,
 		    relay.seconds / replay.seconds);
 	(void) printf("%s\"list_s\":%.2f,\"list_rss_kib\":%lld,\"replay_rss_kib\":%lld}\n", large ? "{" : "",
 	    list.seconds / (large ? 1 : BENCH_ROUNDS), (long long) list.peak_kib, (long long) replay.peak_kib);

@@ -75,7 +75,7 @@ static bench_id id_at(char version, int64_t us)
 static bench_id *default_ids(bench *b, bench_side side, int64_t count)
 {
 	static const char sql[] = "SELECT msg_id FROM message_outbox ORDER BY id";
-	relmq_error err;
+	relmq__error err;
 	MYSQL_RES *res;
 	bench_id *given = bench_alloc((size_t) count, sizeof(*given)), *next = given;
 	bench_sql(b, "USE %s", side & BENCH_OTHER ? OTHER_DATABASE : b->admin.database);

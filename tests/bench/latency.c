@@ -42,7 +42,7 @@ typedef struct confirms {
 
 static bool ready(bench *b, relmq__conn *mq, bool consumer)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__queue_info info = { 0 };
 	if (relmq__queue_inspect(mq, BENCH_QUEUE, &info, &err) != RELMQ_OK)
 		bench_die("%s", err.text);
@@ -118,7 +118,7 @@ static int64_t read_effects(bench *b, sample *samples, int64_t count)
 {
 	static const char sql[] = "SELECT n, CAST(UNIX_TIMESTAMP(at) * 1000000 AS UNSIGNED)"
 	                          " FROM bench_effect";
-	relmq_error err;
+	relmq__error err;
 	MYSQL_RES *res;
 	int64_t again = 0;
 	if (relmq__db_askf(&b->db, &res, &err, "%s", sql) != RELMQ_OK)

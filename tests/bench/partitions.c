@@ -238,7 +238,7 @@ static void fill(bench *b, int64_t partitions, const char *handler, int64_t coun
 /* Returns the number of messages that are left. */
 static int64_t await_depth(relmq__conn *mq, pid_t pid, int64_t most)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__queue_info info = { 0 };
 	for (int64_t end_ms = relmq__now_ms() + READY_MS; relmq__now_ms() < end_ms; bench_pause_ms(LOOK_MS)) {
 		bench_check_alive(pid, CONSUMER);

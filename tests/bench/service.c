@@ -94,7 +94,7 @@ static void run(bench *b, bench_series *s, bench_side side)
 /* True: no call was out of order, repeated, or one too many. */
 static bool print_side(const char *prefix, figures *f, const bench_tally *t)
 {
-	double possible = (double) f->calls * 1000 / BENCH_SERVICE_MS;
+	double possible = (double) f->calls * 1000 / (double) BENCH_SERVICE_MS;
 	bench_print(prefix, "calls", 0, (double) f->calls);
 	bench_print(prefix, "calls_ratio", 3, bench_rate(t) / possible);
 	if (f->steady_rounds > 0) {

@@ -79,7 +79,7 @@ static void *session_main(void *arg)
 	client *c = arg;
 	relmq__db db;
 	relmq__buf sql = { 0 };
-	relmq_error err;
+	relmq__error err;
 	if (relmq__db_open(&db, &c->bench->settings.mysql, LOCK_WAIT_S, &err) != RELMQ_OK ||
 	    relmq__db_hold_level(&db, RELMQ__LEVEL_REPEATABLE_READ, &err) != RELMQ_OK)
 		bench_die("%s", err.text);

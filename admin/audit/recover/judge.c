@@ -22,7 +22,7 @@ static bool has_arrived(const relmq__resender *r, const relmq__pair *p, const re
 /* The broker parks an expired message without a word in any table. A message that has begun no longer expires. */
 static relmq__resend_verdict by_place(const relmq__resender *r, const relmq__pair *p, const relmq__where *place)
 {
-	if (place->state == RELMQ__IS_UNSENT || place->state == RELMQ__IS_REFUSED)
+	if (relmq__message_awaits_relay(place->state) || place->state == RELMQ__IS_REFUSED)
 		return UNSENT;
 
 	if (place->is_redirected && place->state == RELMQ__IS_REPLAYED &&

@@ -32,17 +32,6 @@ static void add_choice(relmq__buf *sql, const relmq__resender *r)
 		    sql, " AND updated_at >= NOW(6) - INTERVAL %lld SECOND", (long long) (r->since_ms + 999) / 1000);
 }
 
-static bool is_bound_to(const relmq__receiver *receiver, const char *exchange, bool *is_certain)
-{
-	for (const relmq__expected *b = receiver->to.bindings; b < receiver->to.bindings + receiver->to.binding_count;
-	     b++)
-		if (strcmp(b->exchange, exchange) == 0) {
-			*is_certain = b->is_certain;
-			return true;
-		}
-	return false;
-}
-
 /* A copy passes no exchange, so relmq must know that the exchange would have routed the event to the queue. If the
  * queue is bound by hand, only the operator can say so. */
 static relmq_code check_binding(relmq__resender *r, const relmq__buf *choice, relmq__error *err)
@@ -51,7 +40,7 @@ static relmq_code check_binding(relmq__resender *r, const relmq__buf *choice, re
 		return RELMQ_OK;
 
 	bool is_certain = false;
-	if (r->routing_key != NULL || is_bound_to(&r->receivers[0], r->exchange, &is_certain))
+	if (r->routing_key != NULL || relmq__receiver_is_bound(&r->receivers[0], r->exchange, &is_certain))
 		return RELMQ_OK;
 
 	int64_t has_several = 0;
@@ -62,17 +51,6 @@ static relmq_code check_binding(relmq__resender *r, const relmq__buf *choice, re
 	return relmq__fail(err, RELMQ_EINVAL, 0,
 	    "the events have several routing keys, and no binding of the queue to that exchange is recorded:"
 	    " give the binding's key or pattern with --routing-key");
-}
-
-/* A queue without any known binding may be bound by hand. */
-bool relmq__exchange_reaches(const relmq__resender *r, const relmq__receiver *receiver, const relmq__sent_row *row)
-{
-	bool is_certain = false;
-	if (relmq__subscriber_expects(&receiver->to, row->exchange, row->routing_key, INT64_MAX) != NULL)
-		return true;
-	if (is_bound_to(receiver, row->exchange, &is_certain))
-		return !is_certain;
-	return receiver->to.binding_count == 0 && r->settings->broker != RELMQ__BROKER_NONE;
 }
 
 typedef enum reach { NOT_FOR_QUEUE, FOR_QUEUE, NOT_KNOWN } reach;
@@ -87,7 +65,7 @@ static reach reach_of(const relmq__resender *r, const relmq__receiver *receiver,
 		return relmq__exchange_reaches(r, receiver, row) ? FOR_QUEUE : NOT_FOR_QUEUE;
 
 	bool is_certain = false, is_asked = r->exchange != NULL;
-	if (!is_bound_to(receiver, row->exchange, &is_certain))
+	if (!relmq__receiver_is_bound(receiver, row->exchange, &is_certain))
 		return is_asked ? FOR_QUEUE : NOT_FOR_QUEUE;
 
 	int64_t sent_us = is_asked ? INT64_MAX : row->sent_us;

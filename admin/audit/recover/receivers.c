@@ -154,3 +154,25 @@ void relmq__receivers_free(relmq__resender *r)
 	free(r->receivers);
 	relmq__bindings_free(&r->bindings);
 }
+
+bool relmq__receiver_is_bound(const relmq__receiver *receiver, const char *exchange, bool *is_certain)
+{
+	for (const relmq__expected *b = receiver->to.bindings; b < receiver->to.bindings + receiver->to.binding_count;
+	     b++)
+		if (strcmp(b->exchange, exchange) == 0) {
+			*is_certain = b->is_certain;
+			return true;
+		}
+	return false;
+}
+
+/* A queue without any known binding may be bound by hand. */
+bool relmq__exchange_reaches(const relmq__resender *r, const relmq__receiver *receiver, const relmq__sent_row *row)
+{
+	bool is_certain = false;
+	if (relmq__subscriber_expects(&receiver->to, row->exchange, row->routing_key, INT64_MAX) != NULL)
+		return true;
+	if (relmq__receiver_is_bound(receiver, row->exchange, &is_certain))
+		return !is_certain;
+	return receiver->to.binding_count == 0 && r->settings->broker != RELMQ__BROKER_NONE;
+}

@@ -116,6 +116,10 @@ static inline bool relmq__goes_through_exchange(const relmq__resender *r, const 
 void relmq__receivers_free(relmq__resender *r);
 /** A service that may consume chosen queues, and has not answered; or NULL. */
 const relmq__service_answer *relmq__receivers_unanswered(const relmq__resender *r);
+/** Whether the queue has a binding to the exchange. If so, sets *is_certain: the exchange's rule is known. */
+bool relmq__receiver_is_bound(const relmq__receiver *receiver, const char *exchange, bool *is_certain);
+/** Whether the event may reach the queue if it passes its exchange now. */
+bool relmq__exchange_reaches(const relmq__resender *r, const relmq__receiver *receiver, const relmq__sent_row *row);
 
 /* --- judge.c --------------------------------------------------------------------------------- */
 
@@ -140,8 +144,6 @@ void relmq__count_claims(relmq__resender *r);
 
 /* --- list.c ---------------------------------------------------------------------------------- */
 
-/** Whether the event may reach the queue if it passes its exchange now. */
-bool relmq__exchange_reaches(const relmq__resender *r, const relmq__receiver *receiver, const relmq__sent_row *row);
 /** Walks the chosen rows of the outbox, and judges and sends their pairs page by page. */
 [[nodiscard]] relmq_code relmq__resend_list(relmq__resender *r, relmq__error *err);
 

@@ -81,13 +81,11 @@ typedef struct relmq__sought_page {
  *  while a message has moved and has not been sought since, because the cursor has passed that move already. */
 [[nodiscard]] relmq_code relmq__audit_sum_up(
     relmq__db *db, const char *queue, const char *obstacle, bool moves_on, int64_t patience_ms, relmq__error *err);
+/** SQL for the lock of a service's rounds, in `name`. Each service has its own, so a slow one delays no other. */
+const char *relmq__audit_lock_of(relmq__buf *name, const char *service);
 
 /* --- services.c ------------------------------------------------------------------------------ */
 
-/** SQL for the lock of a service's rounds, in `name`. Each service has its own, so a slow one delays no other. */
-const char *relmq__audit_lock_of(relmq__buf *name, const char *service);
-/** Takes the lock of each service, until the session ends. */
-[[nodiscard]] relmq_code relmq__audit_lock_services(relmq__db *db, bool *mine, relmq__error *err);
 /** The service's queues to audit, each with its `name` and `audit.missing`. Free `*out`, which starts as NULL. */
 [[nodiscard]] relmq_code relmq__audit_list_service(relmq__db *db, const relmq__snapshot *s,
     const relmq__service_answer *from, relmq__seen_queue **out, size_t *count, relmq__error *err);

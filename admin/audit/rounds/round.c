@@ -78,10 +78,14 @@ static relmq_code read_subscriber(audit *a, relmq__error *err)
  * followed, because it can still be lost: by a purge of the parking queue, or after its replay. */
 static relmq__sought_state state_at(const audit *a, const relmq__where *place, int64_t written_us, int64_t overdue_us)
 {
+	/* Only this database's message_failure shows if a deferred message is parked later. */
+	if (relmq__message_is_deferred(place->state))
+		return is_remote(a) ? RELMQ__SOUGHT_PARKED : RELMQ__SOUGHT_NO_MORE;
+
 	switch (place->state) {
 	case RELMQ__IS_RUNNING:
 		return RELMQ__SOUGHT_RETRYING;
-	case RELMQ__IS_RETRYING:
+	case RELMQ__IS_RETRYING_ELSEWHERE:
 		return overdue_us > a->to.watermark.at_us ? RELMQ__SOUGHT_RETRYING : RELMQ__SOUGHT_ABSENT;
 	case RELMQ__IS_REPLAYED:
 	case RELMQ__IS_DROPPED:
@@ -93,8 +97,6 @@ static relmq__sought_state state_at(const audit *a, const relmq__where *place, i
 		if (place->at_us > a->to.failed.emptied_us)
 			return RELMQ__SOUGHT_PARKED;
 		return place->is_redirected ? RELMQ__SOUGHT_NO_MORE : RELMQ__SOUGHT_ABSENT;
-	case RELMQ__IS_DEFERRED: /* only this database's message_failure shows if the message is parked later */
-		return is_remote(a) ? RELMQ__SOUGHT_PARKED : RELMQ__SOUGHT_NO_MORE;
 	case RELMQ__IS_PARKED_IN_TABLE:
 	case RELMQ__IS_TO_BE_REPLAYED:
 		return relmq__without_broker(a->s) ? RELMQ__SOUGHT_NO_MORE : RELMQ__SOUGHT_PARKED;
@@ -118,7 +120,7 @@ static bool judge(audit *a, relmq__sought *m, const relmq__where *place)
 	relmq__sought_state found = state_at(a, place, m->written_us, overdue_us);
 
 	bool came_again =
-	    place->state == RELMQ__IS_RETRYING ? overdue_us > a->s->clock_us : found != RELMQ__SOUGHT_ABSENT;
+	    place->state == RELMQ__IS_RETRYING_ELSEWHERE ? overdue_us > a->s->clock_us : found != RELMQ__SOUGHT_ABSENT;
 	if (m->state == RELMQ__SOUGHT_MISSING && !came_again)
 		return true;
 
@@ -133,7 +135,7 @@ static bool judge(audit *a, relmq__sought *m, const relmq__where *place)
 
 	if (found != RELMQ__SOUGHT_ABSENT) {
 		m->state = found;
-		m->retry_us = place->state == RELMQ__IS_RETRYING ? overdue_us : 0;
+		m->retry_us = place->state == RELMQ__IS_RETRYING_ELSEWHERE ? overdue_us : 0;
 	} else if (was_parked && place->state == RELMQ__IS_UNKNOWN) {
 		m->state = RELMQ__SOUGHT_NO_MORE; /* its row of message_failure was purged for its age */
 	} else if (was_parked && may_be_on_its_way) {

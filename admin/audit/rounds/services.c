@@ -7,33 +7,8 @@
 #include "admin/audit/services/summary.h"
 #include "base/error.h"
 #include "db/literal.h"
-#include "db/lock.h"
 
-enum { ROUND_WAIT_S = 20, GONE_S = 3600 };
-
-const char *relmq__audit_lock_of(relmq__buf *name, const char *service)
-{
-	relmq__sql_addf(
-	    name, "LEFT(CONCAT('relmq.audit.', SHA2(CONCAT(DATABASE(), '/', %s:bytes), 256)), 64)", service);
-	return relmq__buf_text(name);
-}
-
-relmq_code relmq__audit_lock_services(relmq__db *db, bool *mine, relmq__error *err)
-{
-	MYSQL_RES *rows = NULL;
-	relmq_code code =
-	    relmq__db_askf(db, &rows, err, "SELECT DISTINCT service FROM relmq_audit WHERE service <> ''");
-
-	*mine = true;
-	for (MYSQL_ROW row; code == RELMQ_OK && *mine && (row = mysql_fetch_row(rows)) != NULL;) {
-		relmq__buf name = { 0 };
-		code = relmq__lock_take(db, relmq__audit_lock_of(&name, row[0]), ROUND_WAIT_S, mine, err);
-		relmq__buf_free(&name);
-	}
-
-	mysql_free_result(rows);
-	return code;
-}
+enum { GONE_S = 3600 };
 
 /* Services that share a database name the same queues, so a queue stays with its service while the configuration lists
  * that. A queue that changes to this service gets the inbox '', so its audit begins anew. A service that keeps naming

@@ -400,6 +400,31 @@ static relmq_code give_up(
 	return relmq__db_finish(db, code, err);
 }
 
+const char *relmq__audit_lock_of(relmq__buf *name, const char *service)
+{
+	relmq__sql_addf(
+	    name, "LEFT(CONCAT('relmq.audit.', SHA2(CONCAT(DATABASE(), '/', %s:bytes), 256)), 64)", service);
+	return relmq__buf_text(name);
+}
+
+/* Takes the lock of each service, until the session ends. */
+static relmq_code lock_services(relmq__db *db, bool *mine, relmq__error *err)
+{
+	MYSQL_RES *rows = NULL;
+	relmq_code code =
+	    relmq__db_askf(db, &rows, err, "SELECT DISTINCT service FROM relmq_audit WHERE service <> ''");
+
+	*mine = true;
+	for (MYSQL_ROW row; code == RELMQ_OK && *mine && (row = mysql_fetch_row(rows)) != NULL;) {
+		relmq__buf name = { 0 };
+		code = relmq__lock_take(db, relmq__audit_lock_of(&name, row[0]), ROUND_WAIT_S, mine, err);
+		relmq__buf_free(&name);
+	}
+
+	mysql_free_result(rows);
+	return code;
+}
+
 /* Takes the lock of the rounds, because a round that runs meanwhile would write the missing messages again. */
 relmq_code relmq__audit_acknowledge(
     relmq__db *db, const char *queue, const char *who, const char *why, int64_t *count, relmq__error *err)
@@ -414,7 +439,7 @@ relmq_code relmq__audit_acknowledge(
 		return code;
 
 	if (mine)
-		code = relmq__audit_lock_services(db, &mine, err);
+		code = lock_services(db, &mine, err);
 	if (code != RELMQ_OK)
 		return code;
 	if (!mine)

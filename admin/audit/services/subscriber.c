@@ -11,24 +11,8 @@
 #include "db/times.h"
 #include "json/write.h"
 
-enum { ID_BYTES = 255, STATES = RELMQ__IS_DONE + 1 };
+enum { ID_BYTES = 255 };
 enum { BINDING_US = 5'000'000 }; /* an answer dates a binding this much later, when set-up has surely made it */
-
-static const char *const states[STATES] = { [RELMQ__IS_UNKNOWN] = "unknown",
-	[RELMQ__IS_STARTED] = "started",
-	[RELMQ__IS_RETRYING] = "retrying",
-	[RELMQ__IS_REPLAYED] = "replayed",
-	[RELMQ__IS_LOST] = "lost",
-	[RELMQ__IS_PARKED] = "parked",
-	[RELMQ__IS_PARKED_IN_TABLE] = "parked-in-table",
-	[RELMQ__IS_TO_BE_REPLAYED] = "to-be-replayed",
-	[RELMQ__IS_DEFERRED] = "deferred",
-	[RELMQ__IS_RUNNING] = "running",
-	[RELMQ__IS_DROPPED] = "dropped",
-	[RELMQ__IS_ANSWERED] = "answered",
-	[RELMQ__IS_REPLACED] = "replaced",
-	[RELMQ__IS_PREEMPTED] = "preempted",
-	[RELMQ__IS_DONE] = "done" };
 
 /* --- asking ---------------------------------------------------------------------------------- */
 
@@ -107,12 +91,13 @@ relmq_code relmq__subscriber_ask(relmq__subscriber *to, relmq__db *db, relmq__er
 
 static bool take_place(relmq__where *w, const json_t *item, const relmq__subscriber *at)
 {
+	const char *const *states = relmq__message_state_names;
 	w->at_us = relmq__answer_number(item, "at_us") + at->ahead_us;
 	w->is_redirected = relmq__answer_is(item, "redirected");
 	/* 0.7.0 gives a redirected message the state "dropped". */
 	const char *state = w->is_redirected ? states[RELMQ__IS_REPLAYED] : relmq__answer_text(item, "state");
 
-	for (w->state = 0; (int) w->state < STATES; w->state++)
+	for (w->state = 0; (int) w->state < RELMQ__MESSAGE_STATES; w->state++)
 		if (states[w->state] != NULL && strcmp(states[w->state], state) == 0)
 			return true;
 	return false;
@@ -249,7 +234,7 @@ relmq_code relmq__subscriber_write_ids(relmq__buf *out, relmq__finder *f, const 
 	for (size_t i = 0; i < asked->count; i++) {
 		relmq__json_object(out, NULL);
 		bool is_redirected = asked->all[i].is_redirected && asked->all[i].state == RELMQ__IS_REPLAYED;
-		relmq__json_string(out, "state", states[asked->all[i].state]);
+		relmq__json_string(out, "state", relmq__message_state_names[asked->all[i].state]);
 		relmq__json_bool(out, "redirected", is_redirected);
 		relmq__json_int(out, "at_us", asked->all[i].at_us);
 		relmq__json_bool(out, "renamed", asked->earlier_names[i] > 0);

@@ -100,7 +100,8 @@ void relmq__foreign_lacks(const relmq__dlx_queue *q, const json_t *listed, relmq
 	    "relmq retries and parks, but not what the broker expires, drops or has delivered too often";
 	const json_t *arguments = json_object_get(listed, "arguments");
 
-	switch (listed != NULL ? relmq__policy_control(q, listed) : RELMQ__OWNER_CLASSIC) {
+	relmq__queue_control owner = listed != NULL ? relmq__policy_control(q, listed) : RELMQ__OWNER_CLASSIC;
+	switch (owner) {
 	case RELMQ__OWNER_CLASSIC:
 		add_classic(listed, out);
 		break;

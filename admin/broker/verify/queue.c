@@ -11,7 +11,7 @@ enum { NODE_TIMEOUT_MS = 1'800'000 };
 
 typedef struct subject {
 	const relmq__verifier *verifier;
-	const relmq__place *at;
+	const relmq__ladder_queue *at;
 	relmq__in_force force;
 } subject;
 
@@ -295,7 +295,7 @@ static const struct demand {
 	{ DECLARED_BY_RELMQ, verify_members },
 };
 
-void relmq__verify_queue(const relmq__verifier *v, const relmq__place *at)
+void relmq__verify_queue(const relmq__verifier *v, const relmq__ladder_queue *at)
 {
 	const subject q = { v, at,
 		{ v->cluster, &at->policy, at->part.name, at->listed, v->as_if_set,

@@ -9,18 +9,18 @@
 #include "http/management.h"
 
 /** One queue of a ladder. */
-typedef struct relmq__place {
+typedef struct relmq__ladder_queue {
 	const relmq__dlx_queue *ladder;
 	relmq__ladder_part part;
 	relmq__policy policy;
 	const json_t *listed; /* the queue as the management API lists it; NULL: not listed */
-} relmq__place;
+} relmq__ladder_queue;
 
 /** Verifies the broker's version. No text of these functions names its subject. */
 void relmq__verify_broker(const relmq__verifier *v);
 /** Verifies a queue that is listed, or in a dry run one that is yet to be declared. Where the cluster's policies are
  *  not known, verifies only what does not depend on them. */
-void relmq__verify_queue(const relmq__verifier *v, const relmq__place *at);
+void relmq__verify_queue(const relmq__verifier *v, const relmq__ladder_queue *at);
 /** Verifies that among the `listed` queues, only partitions have the name of one of the work queue's partitions. */
 void relmq__verify_partition_names(const relmq__verifier *v, const relmq__dlx_queue *q, const json_t *listed);
 /** The number of a listed queue among the work queue's partitions; -1: it is none of them. */

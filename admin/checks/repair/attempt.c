@@ -53,13 +53,13 @@ static void leave(attempt *a, relmq__repair_outcome outcome, const char *role, c
 }
 
 /* Writes no repair if the message at `place` may still have its effect, or had it too recently for the check to see. */
-static void leave_to_message(attempt *a, relmq__repair_place place, const char *role, const char *id)
+static void leave_to_message(attempt *a, relmq__repair_standing standing, const char *role, const char *id)
 {
-	if (place == RELMQ__PLACE_ON_ITS_WAY)
+	if (standing == RELMQ__STANDS_ON_ITS_WAY)
 		leave(a, RELMQ__REPAIR_ON_ITS_WAY, role, id);
-	else if (place == RELMQ__PLACE_PARKED)
+	else if (standing == RELMQ__STANDS_PARKED)
 		leave(a, RELMQ__REPAIR_PARKED, role, id);
-	else if (place == RELMQ__PLACE_RECENT)
+	else if (standing == RELMQ__STANDS_RECENT)
 		leave(a, RELMQ__REPAIR_RECENT, role, id);
 }
 
@@ -93,12 +93,12 @@ static relmq_code begin(attempt *a, relmq__error *err)
 
 static relmq_code check_last_repair(attempt *a, relmq__error *err)
 {
-	relmq__repair_place place = RELMQ__PLACE_UNKNOWN;
+	relmq__repair_standing standing = RELMQ__STANDS_UNKNOWN;
 	if (a->last.id[0] == '\0')
 		return RELMQ_OK;
 
-	relmq_code code = relmq__repair_find(a->r, a->last.queue, a->last.id, &place, err);
-	leave_to_message(a, place, "repair", a->last.id);
+	relmq_code code = relmq__repair_find(a->r, a->last.queue, a->last.id, &standing, err);
+	leave_to_message(a, standing, "repair", a->last.id);
 
 	bool same_loss = !a->last.closed && strcmp(a->last.original, a->next.original) == 0;
 	if (code != RELMQ_OK || a->outcome != RELMQ__REPAIR_NEW || !same_loss)
@@ -108,7 +108,7 @@ static relmq_code check_last_repair(attempt *a, relmq__error *err)
 	code = relmq__retention_read(a->r->db, a->r->settings, a->last.queue, &kept, err);
 	if (a->settings->repeatable)
 		a->outcome = a->last.written_us < a->r->settled_us ? RELMQ__REPAIR_NEW : RELMQ__REPAIR_REPEATED;
-	else if (place == RELMQ__PLACE_DONE || may_be_forgotten(a, &kept))
+	else if (standing == RELMQ__STANDS_DONE || may_be_forgotten(a, &kept))
 		leave(a, RELMQ__REPAIR_IN_VAIN, "repair", a->last.id);
 	else
 		a->outcome = RELMQ__REPAIR_REPEATED;
@@ -182,7 +182,7 @@ static relmq_code read_message(attempt *a, relmq__error *err)
  * queue. */
 static relmq_code check_original(attempt *a, relmq__error *err)
 {
-	relmq__repair_place place = RELMQ__PLACE_UNKNOWN;
+	relmq__repair_standing standing = RELMQ__STANDS_UNKNOWN;
 	if (a->next.original[0] == '\0')
 		return RELMQ_OK;
 
@@ -194,8 +194,8 @@ static relmq_code check_original(attempt *a, relmq__error *err)
 		    a->next.queue);
 
 	if (code == RELMQ_OK)
-		code = relmq__repair_find(a->r, a->next.queue, a->next.original, &place, err);
-	leave_to_message(a, place, "original", a->next.original);
+		code = relmq__repair_find(a->r, a->next.queue, a->next.original, &standing, err);
+	leave_to_message(a, standing, "original", a->next.original);
 	return code;
 }
 

@@ -24,19 +24,19 @@ typedef struct relmq__repairer { /* the state of one run's repairs */
 /** Appends the user's statement with literals in place of its parameters. The statement must have passed its check. */
 void relmq__repair_render(relmq__buf *out, const char *statement, const relmq__check_finding *f, const char *repair_id);
 
-/* --- place.c ------------------------------------------------------------------------------ */
+/* --- standing.c --------------------------------------------------------------------------- */
 
-typedef enum relmq__repair_place {
-	RELMQ__PLACE_UNKNOWN, /* in a queue, lost, forgotten, replaced, or known only to another database */
-	RELMQ__PLACE_ON_ITS_WAY,
-	RELMQ__PLACE_PARKED,
-	RELMQ__PLACE_RECENT, /* a handler had the message after settled_us */
-	RELMQ__PLACE_DONE
-} relmq__repair_place;
+typedef enum relmq__repair_standing {
+	RELMQ__STANDS_UNKNOWN, /* in a queue, lost, forgotten, replaced, or known only to another database */
+	RELMQ__STANDS_ON_ITS_WAY,
+	RELMQ__STANDS_PARKED,
+	RELMQ__STANDS_RECENT, /* a handler had the message after settled_us */
+	RELMQ__STANDS_DONE
+} relmq__repair_standing;
 
 /** Finds where the message `id` for `queue` is. Locks nothing. */
 [[nodiscard]] relmq_code relmq__repair_find(
-    relmq__repairer *r, const char *queue, const char *id, relmq__repair_place *place, relmq__error *err);
+    relmq__repairer *r, const char *queue, const char *id, relmq__repair_standing *standing, relmq__error *err);
 
 /* --- ledger.c ----------------------------------------------------------------------------- */
 

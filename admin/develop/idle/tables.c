@@ -1,6 +1,10 @@
 /* admin/develop/idle/tables.c - finds what is left in the tables. Each query gives a row for each thing: its state, its
- * id, its place, a reason or NULL, and the seconds until it is due or NULL. */
+ * id, its queue or table, a reason or NULL, and the seconds until it is due or NULL. */
+#include <stdio.h>
+#include <string.h>
+
 #include "admin/develop/idle/parts.h"
+#include "admin/lookup/state.h"
 #include "base/cell.h"
 #include "base/minmax.h"
 #include "db/literal.h"
@@ -12,52 +16,53 @@
 #include "records/waiting/deferred_state.h"
 #include "records/waiting/failure_table.h"
 
-enum { STATE, ID, PLACE, REASON, DUE_S };
+enum { STATE, ID, QUEUE, REASON, DUE_S };
 
-/* In the order of their kinds, so that a query's limit cuts off only what cannot decide the exit status. */
-typedef enum state {
-	UNSENT,
-	UNREAD,
-	UNHANDLED,
-	ABANDONED,
-	PARKED,
-	STUCK,
-	REFUSED,
-	UNREADABLE,
-	RETRYING,
-	NO_SERVICE,
-	UNTRIED,
-	SCHEDULED,
-	BEHIND_REFUSED,
-	BEHIND_FAILED,
-	DELAYED,
-	UNCONSUMED,
-	OPEN_SAGA
-} state;
-
-static const struct {
+/* What it means for the run that a thing is left in some state. */
+typedef struct verdict {
 	relmq__left_kind kind;
-	const char *thing, *before_place, *words;
-} states[] = {
-	[UNSENT] = { RELMQ__LEFT_DUE, "message", "for", "is not sent yet" },
-	[UNREAD] = { RELMQ__LEFT_DUE, "row", "of", "is not sent yet" },
-	[UNHANDLED] = { RELMQ__LEFT_DUE, "message", "in", "is not handled yet" },
-	[ABANDONED] = { RELMQ__LEFT_PARKED, "message", "for", "is abandoned in the outbox" },
-	[PARKED] = { RELMQ__LEFT_PARKED, "message", "in", "has failed for good" },
-	[STUCK] = { RELMQ__LEFT_PARKED, "saga", "at", "is stuck" },
-	[REFUSED] = { RELMQ__LEFT_FAILED, "message", "for", "was refused, and is sent again" },
-	[UNREADABLE] = { RELMQ__LEFT_FAILED, "row", "of", "cannot be sent" },
-	[RETRYING] = { RELMQ__LEFT_FAILED, "message", "in", "is retried" },
-	[NO_SERVICE] = { RELMQ__LEFT_FAILED, "message", "in", "is retried as in an outage" },
-	[UNTRIED] = { RELMQ__LEFT_FAILED, "message", "in", "waits for the end of an outage" },
-	[SCHEDULED] = { RELMQ__LEFT_WAITS, "message", "for", "is scheduled, and due" },
-	[BEHIND_REFUSED] = { RELMQ__LEFT_WAITS, "message", "for", "is behind a refused message" },
-	[BEHIND_FAILED] = { RELMQ__LEFT_WAITS, "message", "in", "is behind an earlier message of its key" },
-	[DELAYED] = { RELMQ__LEFT_WAITS, "message", "in", "is delayed, and due" },
-	[UNCONSUMED] = { RELMQ__LEFT_WAITS, "message", "in", "is not handled" },
-	[OPEN_SAGA] = { RELMQ__LEFT_WAITS, "saga", "at", "awaits an answer" },
+	const char *words;
+	bool has_time;              /* the words go on with the time until the thing is due */
+	const char *without_reason; /* other words for a row that has no reason; or NULL */
+	const char *reason;         /* in place of the row's own; or NULL */
+} verdict;
+
+typedef struct things {
+	const char *name, *preposition;
+	const verdict *verdicts; /* by the column STATE */
+	size_t count;
+} things;
+
+static const verdict of_messages[RELMQ__MESSAGE_STATES] = {
+	[RELMQ__IS_UNSENT] = { RELMQ__LEFT_DUE, .words = "is not sent yet" },
+	[RELMQ__IS_SCHEDULED] = { RELMQ__LEFT_WAITS, "is scheduled, and due", .has_time = true },
+	[RELMQ__IS_BEHIND] = { RELMQ__LEFT_WAITS, .words = "is behind a refused message" },
+	[RELMQ__IS_REFUSED] = { RELMQ__LEFT_FAILED, "was refused, and is sent again", .has_time = true },
+	[RELMQ__IS_ABANDONED] = { RELMQ__LEFT_PARKED, .words = "is abandoned in the outbox" },
+	[RELMQ__IS_PARKED] = { RELMQ__LEFT_PARKED, .words = "has failed for good" },
+	[RELMQ__IS_PARKED_IN_TABLE] = { RELMQ__LEFT_PARKED, .words = "has failed for good" },
+	[RELMQ__IS_WAITING] = { RELMQ__LEFT_DUE, .words = "is not handled yet" },
+	[RELMQ__IS_RETRYING] = { RELMQ__LEFT_FAILED, "is retried", .has_time = true },
+	[RELMQ__IS_AWAITING_SERVICE] = { RELMQ__LEFT_FAILED, "is retried as in an outage",
+	    .without_reason = "waits for the end of an outage" },
+	[RELMQ__IS_HELD] = { RELMQ__LEFT_WAITS, .words = "is behind an earlier message of its key" },
+	[RELMQ__IS_DELAYED] = { RELMQ__LEFT_WAITS, "is delayed, and due", .has_time = true },
+};
+static const verdict of_sagas[] = {
+	[false] = { RELMQ__LEFT_WAITS, .words = "awaits an answer" },
+	[true] = { RELMQ__LEFT_PARKED, .words = "is stuck" },
+};
+static const verdict of_adopted_rows[] = {
+	[false] = { RELMQ__LEFT_DUE, .words = "is not sent yet" },
+	[true] = { RELMQ__LEFT_FAILED, .words = "cannot be sent" },
 };
 
+static const things unsent_messages = { "message", "for", of_messages, RELMQ__MESSAGE_STATES };
+static const things sent_messages = { "message", "in", of_messages, RELMQ__MESSAGE_STATES };
+static const things sagas = { "saga", "at", of_sagas, 2 };
+static const things adopted_rows = { "row", "of", of_adopted_rows, 2 };
+
+#define AS_STATE        " AS relmq_state" /* no adopted table has a column of this name */
 #define SECONDS_TO(due) "CEIL(" RELMQ__UNTIL_US(due) " / 1000000)"
 
 static long long horizon_us(const relmq__idle *idle)
@@ -65,36 +70,38 @@ static long long horizon_us(const relmq__idle *idle)
 	return idle->now_us + idle->options->within_ms * 1000;
 }
 
-static void add_line(relmq__left *left, state is, MYSQL_ROW row, const char *obstacle)
+static void add_line(relmq__left *left, const things *t, const verdict *v, MYSQL_ROW row)
 {
-	const char *reason = is == UNCONSUMED ? obstacle : row[REASON];
-	int64_t due_s = relmq__field_number(row[DUE_S]);
+	const char *reason = v->reason != NULL ? v->reason : row[REASON];
 	bool has_reason = reason != NULL && reason[0] != '\0';
-	bool has_time = is == REFUSED || is == RETRYING || is == SCHEDULED || is == DELAYED;
-	const relmq__age due = relmq__age_of(relmq__max(due_s, 0));
+	const char *words = has_reason || v->without_reason == NULL ? v->words : v->without_reason;
+	const relmq__age due = relmq__age_of(relmq__max(relmq__field_number(row[DUE_S]), 0));
 
-	relmq__left_add(left, states[is].kind, "%s %s %s %s %s%s%s%s%s", states[is].thing,
-	    row[ID] != NULL ? row[ID] : "without an id", states[is].before_place, row[PLACE], states[is].words,
-	    has_time ? " in " : "", has_time ? due.text : "", has_reason ? ": " : "", has_reason ? reason : "");
+	relmq__left_add(left, v->kind, "%s %s %s %s %s%s%s%s%s", t->name, row[ID] != NULL ? row[ID] : "without an id",
+	    t->preposition, row[QUEUE], words, v->has_time ? " in " : "", v->has_time ? due.text : "",
+	    has_reason ? ": " : "", has_reason ? reason : "");
 }
 
 /* Runs and frees `sql`. Lowers *unlisted, unless that is NULL, by the number of lines. */
-static relmq_code list(relmq__idle *idle, relmq__buf *sql, const char *obstacle, int64_t *unlisted)
+static relmq_code list(relmq__idle *idle, relmq__buf *sql, const things *t, int64_t *unlisted)
 {
 	MYSQL_RES *rows = NULL;
 	int64_t count = 0;
 
-	relmq__buf_addf(sql, " ORDER BY 1, 2 LIMIT %d", RELMQ__LEFT_LINES + 1);
+	/* In the order of their kinds, so that the limit cuts off only what cannot decide the exit status. */
+	relmq__buf_adds(sql, " ORDER BY ELT(relmq_state + 1");
+	for (size_t i = 0; i < t->count; i++)
+		relmq__buf_addf(sql, ", %d", t->verdicts[i].kind);
+	relmq__buf_addf(sql, "), 1, 2 LIMIT %d", RELMQ__LEFT_LINES + 1);
 	relmq_code code = relmq__db_ask(&idle->servers.db, sql, &rows, &idle->servers.err);
 
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
-		state is = (state) relmq__field_number(row[STATE]);
+		const verdict *v = &t->verdicts[relmq__field_number(row[STATE])];
 		count++;
 		if (count <= RELMQ__LEFT_LINES)
-			add_line(&idle->left, is, row, obstacle);
+			add_line(&idle->left, t, v, row);
 		else
-			relmq__left_add(
-			    &idle->left, states[is].kind, "more %ss, which are not listed", states[is].thing);
+			relmq__left_add(&idle->left, v->kind, "more %ss, which are not listed", t->name);
 	}
 
 	if (unlisted != NULL)
@@ -119,14 +126,14 @@ static relmq_code read_outbox(relmq__idle *idle)
 	    " GROUP BY key_hash)",
 	    (long long) idle->began_us, idle->settings->publisher.ordering != RELMQ__ORDER_NONE);
 
-	relmq__sql_addf(&sql,
-	    " SELECT CASE WHEN status = " RELMQ__SQL_ABANDONED " THEN %d"
-	    " WHEN status <> " RELMQ__SQL_PENDING " AND next_retry_at > " RELMQ__MOMENT
-	    " THEN IF(status = " RELMQ__SQL_FAILED ", %d, %d)"
-	    " WHEN held.id < o.id OR status <> " RELMQ__SQL_FAILED
-	    " AND (exchange, routing_key) IN (SELECT * FROM paused) THEN %d ELSE %d END,"
-	    " msg_id, CONCAT_WS(' ', NULLIF(exchange, ''), routing_key), last_error, " SECONDS_TO("next_retry_at"),
-	    ABANDONED, horizon_us(idle), REFUSED, SCHEDULED, BEHIND_REFUSED, UNSENT);
+	char is_delayed[128];
+	(void) snprintf(is_delayed, sizeof(is_delayed), "next_retry_at > " RELMQ__MOMENT, horizon_us(idle));
+	relmq__buf_adds(&sql, " SELECT ");
+	relmq__state_in_outbox(&sql, is_delayed,
+	    "held.id < o.id OR status <> " RELMQ__SQL_FAILED " AND (exchange, routing_key) IN (SELECT * FROM paused)");
+	relmq__buf_adds(&sql,
+	    AS_STATE
+	    ", msg_id, CONCAT_WS(' ', NULLIF(exchange, ''), routing_key), last_error, " SECONDS_TO("next_retry_at"));
 
 	relmq__sql_addf(&sql,
 	    " FROM message_outbox o FORCE INDEX (ready) LEFT JOIN held USING (key_hash)"
@@ -134,7 +141,7 @@ static relmq_code read_outbox(relmq__idle *idle)
 	    " AND type = '" RELMQ__SAGA_TIMEOUT_TYPE "' AND next_retry_at > " RELMQ__MOMENT ")",
 	    horizon_us(idle));
 
-	return list(idle, &sql, NULL, NULL);
+	return list(idle, &sql, &unsent_messages, NULL);
 }
 
 /* An error counts once a pass of this run has recorded it, which sets expected_at more than a second ahead. */
@@ -150,10 +157,11 @@ static relmq_code read_adopted(relmq__idle *idle)
 
 	for (MYSQL_ROW t; code == RELMQ_OK && (t = mysql_fetch_row(tables)) != NULL;) {
 		relmq__buf sql = { 0 };
-		relmq__sql_addf(&sql, "SELECT %d, %s, %s:text, %s:text, NULL FROM %s:name.%s:name AS NEW WHERE %s",
-		    t[ERROR] != NULL ? UNREADABLE : UNREAD, t[ROW_ID], t[NAME], t[ERROR] != NULL ? t[ERROR] : "",
-		    t[DATABASE], t[NAME], t[IS_UNSENT]);
-		code = list(idle, &sql, NULL, NULL);
+		relmq__sql_addf(&sql,
+		    "SELECT %d" AS_STATE ", %s, %s:text, %s:text, NULL FROM %s:name.%s:name AS NEW WHERE %s",
+		    t[ERROR] != NULL, t[ROW_ID], t[NAME], t[ERROR] != NULL ? t[ERROR] : "", t[DATABASE], t[NAME],
+		    t[IS_UNSENT]);
+		code = list(idle, &sql, &adopted_rows, NULL);
 	}
 
 	mysql_free_result(tables);
@@ -162,14 +170,18 @@ static relmq_code read_adopted(relmq__idle *idle)
 
 relmq_code relmq__idle_read_tables(relmq__idle *idle)
 {
-	relmq__buf sql = { 0 };
-	relmq__sql_addf(&sql,
-	    "SELECT %d, msg_id, queue, reason, NULL FROM message_parked WHERE replayed_at IS NULL UNION ALL"
-	    " SELECT IF(state = " RELMQ__SQL_SAGA_STUCK ", %d, %d), id, CONCAT(name, '/', step), reason, NULL"
-	    " FROM message_saga WHERE state <= " RELMQ__SQL_SAGA_STUCK,
-	    PARKED, STUCK, OPEN_SAGA);
+	relmq__buf parked = {}, open_sagas = {};
+	relmq__sql_addf(&parked,
+	    "SELECT %d" AS_STATE ", msg_id, queue, reason, NULL FROM message_parked WHERE replayed_at IS NULL",
+	    RELMQ__IS_PARKED_IN_TABLE);
+	relmq_code code = list(idle, &parked, &sent_messages, NULL);
+	if (code != RELMQ_OK)
+		return code;
 
-	relmq_code code = list(idle, &sql, NULL, NULL);
+	relmq__buf_adds(&open_sagas,
+	    "SELECT state = " RELMQ__SQL_SAGA_STUCK AS_STATE ", id, CONCAT(name, '/', step), reason, NULL"
+	    " FROM message_saga WHERE state <= " RELMQ__SQL_SAGA_STUCK);
+	code = list(idle, &open_sagas, &sagas, NULL);
 	if (code == RELMQ_OK)
 		code = read_outbox(idle);
 	return code == RELMQ_OK ? read_adopted(idle) : code;
@@ -190,22 +202,25 @@ relmq_code relmq__idle_read_old_probes(relmq__idle *idle)
  * Each failed call renews next_attempt_at. */
 relmq_code relmq__idle_read_deferred(relmq__idle *idle, const relmq__idle_queue *q)
 {
-	relmq__buf sql = { 0 };
-	state due = q->obstacle != NULL ? UNCONSUMED : UNHANDLED;
+	relmq__buf sql = {}, is_down = {}, state = {};
+	char due_by[96];
 
-	relmq__sql_addf(&sql, "SELECT CASE WHEN " RELMQ__SQL_DEFERRED_LEASED("f") " THEN %d", due);
-	relmq__sql_addf(&sql,
-	    " WHEN f.next_attempt_at > " RELMQ__MOMENT " AND (f.attempts > 0 OR f.judged_at IS NULL)"
-	    " THEN IF(d.position <> f.position, %d, IF(f.attempts > 0, %d, %d))",
-	    horizon_us(idle), BEHIND_FAILED, RETRYING, DELAYED);
-	relmq__sql_addf(&sql,
-	    " WHEN f.judged_at IS NOT NULL AND COALESCE(f.failing_since, f.judged_at) <= " RELMQ__MOMENT
-	    " AND EXISTS (SELECT 1" IN_OUTAGE " AND consumer = %s:bytes AND next_attempt_at > " RELMQ__MOMENT ")"
-	    " THEN IF(d.position <> f.position, %d, IF(d.reason <> '', %d, %d)) ELSE %d END,",
-	    (long long) (idle->now_us - idle->options->within_ms * 1000), q->inbox, (long long) idle->old_probes_us,
-	    BEHIND_FAILED, NO_SERVICE, UNTRIED, due);
+	(void) snprintf(due_by, sizeof(due_by), RELMQ__MOMENT, horizon_us(idle));
+	relmq__sql_addf(&is_down,
+	    "COALESCE(f.failing_since, f.judged_at) <= " RELMQ__MOMENT " AND EXISTS (SELECT 1" IN_OUTAGE
+	    " AND consumer = %s:bytes AND next_attempt_at > " RELMQ__MOMENT ")",
+	    (long long) (idle->now_us - idle->options->within_ms * 1000), q->inbox, (long long) idle->old_probes_us);
+	if (!is_down.failed)
+		relmq__deferred_add_state_by(&state, due_by, is_down.data);
 
-	relmq__sql_addf(&sql, " d.msg_id, %s:bytes, d.reason, " SECONDS_TO("f.next_attempt_at"), q->name);
+	relmq__buf_adds(&sql, "SELECT ");
+	sql.failed = sql.failed || is_down.failed || state.failed;
+	if (!sql.failed)
+		relmq__state_in_deferred(&sql, state.data);
+	relmq__buf_free(&is_down);
+	relmq__buf_free(&state);
+
+	relmq__sql_addf(&sql, AS_STATE ", d.msg_id, %s:bytes, d.reason, " SECONDS_TO("f.next_attempt_at"), q->name);
 	relmq__sql_addf(&sql,
 	    " FROM message_deferred d" RELMQ__SQL_JOIN_FIRST_ROW " WHERE d.consumer = %s:bytes"
 	    " AND NOT " RELMQ__SQL_IS_PLACEHOLDER("d"),
@@ -215,7 +230,13 @@ relmq_code relmq__idle_read_deferred(relmq__idle *idle, const relmq__idle_queue 
 	if (has_sharer && idle->settings->broker != RELMQ__BROKER_NONE)
 		relmq__sql_addf(&sql, " AND " RELMQ__SQL_IS_OWN_ROW("d"), q->name);
 
-	return list(idle, &sql, q->obstacle, NULL);
+	/* A due message that nothing takes does not go on by itself. */
+	verdict verdicts[RELMQ__MESSAGE_STATES];
+	things messages = sent_messages;
+	messages.verdicts = memcpy(verdicts, of_messages, sizeof(verdicts));
+	if (q->obstacle != NULL)
+		verdicts[RELMQ__IS_WAITING] = (verdict){ RELMQ__LEFT_WAITS, "is not handled", .reason = q->obstacle };
+	return list(idle, &sql, &messages, NULL);
 }
 
 /* The row of a message that was parked before this run may have outlasted a purge of the parking queue. */
@@ -223,10 +244,10 @@ relmq_code relmq__idle_read_parked(relmq__idle *idle, const relmq__idle_queue *q
 {
 	relmq__buf parkings = { 0 };
 	relmq__sql_addf(&parkings,
-	    "SELECT %d, msg_id, queue, reason, NULL FROM message_failure f WHERE queue = %s:bytes"
+	    "SELECT %d" AS_STATE ", msg_id, queue, reason, NULL FROM message_failure f WHERE queue = %s:bytes"
 	    " AND state = " RELMQ__SQL_FAILURE_PARKED " AND (%d OR failed_at >= " RELMQ__MOMENT
 	    ") AND NOT EXISTS (SELECT 1"
 	    " FROM message_parked p WHERE p.msg_id = f.msg_id AND p.queue = f.queue AND p.replayed_at IS NULL)",
-	    PARKED, q->name, *parked > 0, (long long) idle->began_us);
-	return list(idle, &parkings, NULL, parked);
+	    RELMQ__IS_PARKED, q->name, *parked > 0, (long long) idle->began_us);
+	return list(idle, &parkings, &sent_messages, parked);
 }

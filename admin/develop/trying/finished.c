@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "admin/lookup/state.h"
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/hash.h"
@@ -14,7 +15,6 @@
 #include "db/times.h"
 #include "records/losses/loss.h"
 #include "records/message/successes.h"
-#include "records/waiting/failure_table.h"
 
 enum {
 	OVERLAP_US = 500000,   /* looks overlap by this much, for a statement that runs during one */
@@ -75,8 +75,12 @@ static relmq_code read_rows(const look *l, const char *isolation, MYSQL_RES **ou
 	const int64_t *open = (const int64_t *) (const void *) s->open.data;
 
 	relmq__buf sql = { 0 };
-	relmq__buf_addf(&sql, "SELECT msg_id, " RELMQ__EPOCH_US("%s") "%s", time_column(s),
-	    s->failures ? ", state, attempt, business_key, reason" : "");
+	relmq__buf_addf(&sql, "SELECT msg_id, " RELMQ__EPOCH_US("%s"), time_column(s));
+	if (s->failures) {
+		relmq__buf_adds(&sql, ", ");
+		relmq__state_in_failure(&sql, "FALSE");
+		relmq__buf_adds(&sql, ", attempt, business_key, reason");
+	}
 	add_from(&sql, s);
 	add_range(&sql, s, " AND (", relmq__max(s->floor_us, s->looked_us - OVERLAP_US), l->now_us);
 	if (l->now_us - again_us() >= s->floor_us)
@@ -122,16 +126,15 @@ static relmq_code count_skipped(const look *l, int64_t to_us, int64_t *skipped)
 
 /* --- rows ------------------------------------------------------------------------------------ */
 
-/* The outcome that the failure had, from the state of its row of message_failure, which may have been replayed or
- * dropped since. */
-static const char *outcome_of(const char *state)
+/* The outcome that the failure had, from the state of its message, which may have moved on since. */
+static const char *outcome_of(relmq__message_state state)
 {
-	switch (strtol(state, NULL, 10)) {
-	case RELMQ__FAILURE_PARKED:
-	case RELMQ__FAILURE_REPLAYED:
-	case RELMQ__FAILURE_DROPPED:
+	switch (state) {
+	case RELMQ__IS_PARKED:
+	case RELMQ__IS_REPLAYED:
+	case RELMQ__IS_DROPPED:
 		return "parked";
-	case RELMQ__FAILURE_ANSWERED:
+	case RELMQ__IS_ANSWERED:
 		return "failed";
 	default:
 		return "retry";
@@ -150,7 +153,7 @@ static void report(const source *s, MYSQL_ROW row, const unsigned long *lengths,
 	}
 
 	if (s->failures && !texts.failed) {
-		f.outcome = outcome_of(row[STATE]);
+		f.outcome = outcome_of((relmq__message_state) relmq__field_number(row[STATE]));
 		f.attempt = strtoll(row[ATTEMPT], NULL, 10);
 		f.key = texts.data + f.id_len + 1;
 		f.key_len = lengths[KEY];

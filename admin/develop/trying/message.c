@@ -62,12 +62,8 @@ static bool is_export(const relmq__typed_message *m)
 static int read_stream(relmq__typed_message *m, FILE *in, const char *command)
 {
 	char part[READ_BYTES];
-	while (!m->payload.failed) {
-		size_t n = fread(part, 1, sizeof(part), in);
-		if (n == 0)
-			break;
-		relmq__buf_add(&m->payload, part, n);
-	}
+	while (!m->payload.failed && !feof(in) && !ferror(in))
+		relmq__buf_add(&m->payload, part, fread(part, 1, sizeof(part), in));
 
 	if (ferror(in))
 		return relmq__program_misuse("%s: cannot read %s: %s", command, m->source, strerror(errno));

@@ -25,13 +25,15 @@ enum {
 	LOCK_WAIT_S = 5
 };
 
-typedef enum outcome { WAITING, DONE, FAILED } outcome;
-
-static const char *const outcome_names[] = { "waiting", "done", "failed" };
+static const char *const outcome_names[] = {
+	[RELMQ__NO_ENDING] = "waiting",
+	[RELMQ__ENDS_DONE] = "done",
+	[RELMQ__ENDS_FAILED] = "failed",
+};
 
 typedef struct leg {       /* the message's progress towards one queue */
 	const char *queue; /* "": the message is in the outbox, or no queue is known */
-	outcome outcome;
+	relmq__ending outcome;
 	const char *text, *command;
 	const char *cause; /* why the message waits; unlike `text`, it does not change during that wait */
 } leg;
@@ -46,9 +48,10 @@ typedef struct look { /* one reading of the message's state; `trace` owns the te
 	int64_t relays; /* live relays; -1: not known */
 	leg *legs;
 	size_t count;
+	bool is_unread; /* the database has failed, and the one leg says so */
 } look;
 
-static bool is(const char *word, const char *other)
+static bool equal(const char *word, const char *other)
 {
 	return strcmp(word, other) == 0;
 }
@@ -60,26 +63,26 @@ static const char *printable(look *l, const char *text)
 
 /* --- one look -------------------------------------------------------------------------------- */
 
-/* The message's last event with this consumer and name since it was written; or NULL. */
-static const relmq__trace_event *event_since(const look *l, const char *consumer, const char *name)
+/* The message's last event with this consumer and kind since it was written; or NULL. */
+static const relmq__trace_event *event_since(const look *l, const char *consumer, relmq__event_kind kind)
 {
 	const relmq__trace_event *found = NULL;
 	for (const relmq__trace_event *e = l->trace.events; e < l->trace.events + l->trace.event_count; e++)
-		if (e->at_us >= l->wait->written_us && is(e->msg_id, l->id) && is(e->consumer, consumer) &&
-		    is(e->name, name))
+		if (e->at_us >= l->wait->written_us && equal(e->msg_id, l->id) && equal(e->consumer, consumer) &&
+		    e->kind == kind)
 			found = e;
 	return found;
 }
 
-static bool is_own(const look *l, const relmq__trace_place *p)
+static bool is_own(const look *l, const relmq__trace_state *p)
 {
-	return p->saga[0] == '\0' && is(p->msg_id, l->id);
+	return p->saga[0] == '\0' && equal(p->msg_id, l->id);
 }
 
-static const relmq__trace_place *place_at(const look *l, const char *consumer)
+static const relmq__trace_state *state_at(const look *l, const char *consumer)
 {
-	for (const relmq__trace_place *p = l->trace.places; p < l->trace.places + l->trace.place_count; p++)
-		if (is_own(l, p) && is(p->consumer, consumer))
+	for (const relmq__trace_state *p = l->trace.states; p < l->trace.states + l->trace.state_count; p++)
+		if (is_own(l, p) && equal(p->consumer, consumer))
 			return p;
 	return NULL;
 }
@@ -88,18 +91,24 @@ static const relmq__trace_place *place_at(const look *l, const char *consumer)
  * counts. */
 static bool find_in_outbox(look *l, leg *out)
 {
-	const relmq__trace_place *p = place_at(l, "");
-	if (p == NULL || event_since(l, "", "written") == NULL || event_since(l, "", "sent") != NULL)
+	const relmq__trace_state *p = state_at(l, "");
+	if (p == NULL || event_since(l, "", RELMQ__EVENT_WRITTEN) == NULL ||
+	    event_since(l, "", RELMQ__EVENT_SENT) != NULL)
 		return false;
 
-	const relmq__trace_event *why = event_since(l, "", p->state);
-	*out = (leg){ "", is(p->state, "abandoned") || is(p->state, "dropped") ? FAILED : WAITING, p->text, p->command,
-		p->state };
+	const relmq__trace_event *why = NULL;
+	if (p->is == RELMQ__IS_REFUSED)
+		why = event_since(l, "", RELMQ__EVENT_REFUSED);
+	else if (p->is == RELMQ__IS_ABANDONED)
+		why = event_since(l, "", RELMQ__EVENT_ABANDONED);
+
+	*out = (leg){ "", relmq__message_endings[p->is], p->text, p->command, p->state };
 	if (why != NULL)
 		out->text = TEXT("%s: %s", p->text, why->text);
 
-	if (out->outcome == WAITING && l->relays == 0)
-		*out = (leg){ "", WAITING, "no relay runs", relmq__trace_command(&l->trace, "relmq run"), "no relay" };
+	if (out->outcome == RELMQ__NO_ENDING && l->relays == 0)
+		*out = (leg){ "", RELMQ__NO_ENDING, "no relay runs", relmq__trace_command(&l->trace, "relmq run"),
+			"no relay" };
 	return true;
 }
 
@@ -109,53 +118,58 @@ static void explain_queue(look *l, leg *out)
 	const relmq__queue_report *r = l->has_reports ? relmq__reports_find(&l->reports, out->queue) : NULL;
 	const relmq__queue_row *row = relmq__queue_rows_find(&l->rows, out->queue);
 	if (row != NULL && row->pause.since_us != 0)
-		*out = (leg){ out->queue, WAITING, TEXT("%s has paused the queue", printable(l, row->pause.who)),
-			relmq__trace_command(
-			    &l->trace, TEXT("relmq queue resume%s", relmq__shell_last(row->queue).text)),
-			"by hand" };
+		*out =
+		    (leg){ out->queue, RELMQ__NO_ENDING, TEXT("%s has paused the queue", printable(l, row->pause.who)),
+			    relmq__trace_command(
+			        &l->trace, TEXT("relmq queue resume%s", relmq__shell_last(row->queue).text)),
+			    "by hand" };
 	else if (l->has_reports && (r == NULL || r->live == 0))
-		*out = (leg){ out->queue, WAITING, "no consumer runs", relmq__trace_command(&l->trace, "relmq run"),
-			"no consumer" };
+		*out = (leg){ out->queue, RELMQ__NO_ENDING, "no consumer runs",
+			relmq__trace_command(&l->trace, "relmq run"), "no consumer" };
 	else if (r != NULL && r->sum.bottleneck.cause >= RELMQ__CAUSE_PAUSE)
-		*out = (leg){ out->queue, WAITING,
+		*out = (leg){ out->queue, RELMQ__NO_ENDING,
 			TEXT("the handler has paused the queue: %s", printable(l, r->sum.bottleneck.reason)), "",
 			"pause" };
 }
 
 static leg leg_to(look *l, const char *queue, const char *consumer)
 {
-	const relmq__trace_place *p = place_at(l, consumer);
-	const relmq__trace_event *failure = event_since(l, consumer, "failed");
-	leg out = { queue, WAITING, "is in the queue, or a handler has it", "", "sent" };
-	failure = failure != NULL ? failure : event_since(l, consumer, "parked");
+	const relmq__trace_state *p = state_at(l, consumer);
+	const relmq__ending ending = p != NULL ? relmq__message_endings[p->is] : RELMQ__NO_ENDING;
 
-	if (p != NULL && is(p->state, "done")) {
-		const relmq__trace_event *done = event_since(l, consumer, "done");
-		return (leg){ queue, DONE, done != NULL ? "done" : "a duplicate: this id was done before", "", "" };
-	}
-	if (p != NULL && p->duplicate_of != NULL) {
+	if (ending == RELMQ__ENDS_DONE && p->duplicate_of != NULL) {
 		const char *first = p->duplicate_of[0] != '\0' ? p->duplicate_of : "an earlier message";
-		return (leg){ queue, DONE, TEXT("dropped as a duplicate of %s", first), p->command, "" };
+		return (leg){ queue, ending, TEXT("dropped as a duplicate of %s", first), p->command, "" };
 	}
-	if (p != NULL && (is(p->state, "preempted") || is(p->state, "replaced")))
-		return (leg){ queue, FAILED, p->text, p->command, "" };
+	if (ending == RELMQ__ENDS_DONE) {
+		bool is_new = event_since(l, consumer, RELMQ__EVENT_DONE) != NULL;
+		return (leg){ queue, ending, is_new ? "done" : "a duplicate: this id was done before", "", "" };
+	}
+	if (p != NULL && p->is >= RELMQ__IS_REPLACED)
+		return (leg){ queue, ending, p->text, p->command, "" };
 
-	bool has_ended = p != NULL && (is(p->state, "parked") || is(p->state, "answered") || is(p->state, "dropped"));
+	/* Without a failure since the message was written, an ending is that of an earlier message with this id. */
+	const relmq__trace_event *failure = event_since(l, consumer, RELMQ__EVENT_FAILED);
+	if (failure == NULL)
+		failure = event_since(l, consumer, RELMQ__EVENT_PARKED);
+
+	leg out = { queue, RELMQ__NO_ENDING, "is in the queue, or a handler has it", "", "sent" };
 	if (p != NULL && failure != NULL)
-		out = (leg){ queue, has_ended ? FAILED : WAITING, TEXT("%s; it %s", failure->text, p->text), p->command,
-			failure->text };
-	else if (p != NULL && !has_ended)
-		out = (leg){ queue, WAITING, p->text, p->command, p->state };
+		out = (leg){ queue, ending, TEXT("%s; it %s", failure->text, p->text), p->command, failure->text };
+	else if (p != NULL && ending == RELMQ__NO_ENDING)
+		out = (leg){ queue, ending, p->text, p->command, p->state };
 
-	if (out.outcome == WAITING)
+	if (out.outcome == RELMQ__NO_ENDING)
 		explain_queue(l, &out);
 	return out;
 }
 
 static bool has_reached(const look *l, const char *consumer)
 {
-	return event_since(l, consumer, "done") != NULL || event_since(l, consumer, "duplicate") != NULL ||
-	    event_since(l, consumer, "failed") != NULL || event_since(l, consumer, "started") != NULL;
+	return event_since(l, consumer, RELMQ__EVENT_DONE) != NULL ||
+	    event_since(l, consumer, RELMQ__EVENT_DUPLICATE) != NULL ||
+	    event_since(l, consumer, RELMQ__EVENT_FAILED) != NULL ||
+	    event_since(l, consumer, RELMQ__EVENT_STARTED) != NULL;
 }
 
 /* With RabbitMQ, a binding that relmq does not know may have taken the message to further queues. */
@@ -175,7 +189,7 @@ static void find_legs(look *l)
 
 	if (l->count == 0)
 		l->legs[l->count++] =
-		    (leg){ "", WAITING, "was sent, and no consumer of this database has had it", "", "sent" };
+		    (leg){ "", RELMQ__NO_ENDING, "was sent, and no consumer of this database has had it", "", "sent" };
 }
 
 /* Reads what may explain a wait: reports, queues' rows and relays. Errors are ignored, so an account without these
@@ -214,9 +228,10 @@ static bool take_look(look *l, const relmq__wait *w)
 		return false;
 
 	if (code != RELMQ_OK) {
-		outcome next = w->db->class == RELMQ__DB_PERMANENT ? FAILED : WAITING;
+		relmq__ending next = w->db->class == RELMQ__DB_PERMANENT ? RELMQ__ENDS_FAILED : RELMQ__NO_ENDING;
 		l->legs[l->count++] =
 		    (leg){ "", next, TEXT("cannot be followed: %s", printable(l, err.text)), "", "unknown" };
+		l->is_unread = true;
 		relmq__db_close(w->db);
 		return !l->trace.failed;
 	}
@@ -232,7 +247,7 @@ static bool take_look(look *l, const relmq__wait *w)
 static void print_leg(FILE *out, const char *lead, const leg *g)
 {
 	(void) fprintf(out, "%s%s: %s\n", lead, g->queue[0] != '\0' ? g->queue : "the message", g->text);
-	if (g->command[0] != '\0' && (g->outcome == FAILED || !relmq__trace_asks_status(g->command)))
+	if (g->command[0] != '\0' && (g->outcome == RELMQ__ENDS_FAILED || !relmq__trace_asks_status(g->command)))
 		(void) fprintf(out, "    %s\n", g->command);
 	(void) fflush(out);
 }
@@ -243,15 +258,17 @@ static void tell_news(const look *l, relmq__idset *told, bool with_waits)
 	for (const leg *g = l->legs; g < l->legs + l->count; g++) {
 		uint64_t news =
 		    relmq__hash(g->queue, strlen(g->queue)) * 31 + relmq__hash(g->cause, strlen(g->cause)) + g->outcome;
-		if (relmq__idset_has(told, news) || (g->outcome == WAITING ? !with_waits : l->wait->json != NULL))
+		if (relmq__idset_has(told, news) ||
+		    (g->outcome == RELMQ__NO_ENDING ? !with_waits : l->wait->json != NULL))
 			continue;
 
 		(void) relmq__idset_add(told, news);
-		print_leg(g->outcome == WAITING ? stderr : stdout, g->outcome == WAITING ? "waiting for " : "", g);
+		print_leg(g->outcome == RELMQ__NO_ENDING ? stderr : stdout,
+		    g->outcome == RELMQ__NO_ENDING ? "waiting for " : "", g);
 	}
 }
 
-static size_t count_of(const look *l, outcome o)
+static size_t count_of(const look *l, relmq__ending o)
 {
 	size_t n = 0;
 	for (size_t i = 0; i < l->count; i++)
@@ -259,7 +276,7 @@ static size_t count_of(const look *l, outcome o)
 	return n;
 }
 
-static void add_json(relmq__buf *b, const look *l, outcome whole)
+static void add_json(relmq__buf *b, const look *l, relmq__ending whole)
 {
 	relmq__json_string(b, "outcome", outcome_names[whole]);
 	relmq__json_array(b, "queues");
@@ -276,17 +293,16 @@ static void add_json(relmq__buf *b, const look *l, outcome whole)
 
 static int conclude(look *l)
 {
-	bool is_unknown = is(l->legs[0].cause, "unknown");
-	outcome whole = WAITING;
-	if (count_of(l, FAILED) > 0 && !is_unknown)
-		whole = FAILED;
-	else if (count_of(l, DONE) == l->count)
-		whole = DONE;
+	relmq__ending whole = RELMQ__NO_ENDING;
+	if (count_of(l, RELMQ__ENDS_FAILED) > 0 && !l->is_unread)
+		whole = RELMQ__ENDS_FAILED;
+	else if (count_of(l, RELMQ__ENDS_DONE) == l->count)
+		whole = RELMQ__ENDS_DONE;
 
 	if (l->wait->json != NULL)
 		add_json(l->wait->json, l, whole);
-	if (whole != WAITING)
-		return whole == DONE ? RELMQ__EXIT_OK : RELMQ__EXIT_MESSAGE_FAILED;
+	if (whole != RELMQ__NO_ENDING)
+		return whole == RELMQ__ENDS_DONE ? RELMQ__EXIT_OK : RELMQ__EXIT_MESSAGE_FAILED;
 
 	(void) relmq__program_fail(
 	    "send: the message is written, and has no outcome yet; follow it with `relmq trace%s`",
@@ -310,7 +326,7 @@ int relmq__wait_for_message(const relmq__wait *w)
 
 		if (take_look(&l, w)) {
 			tell_news(&l, &told, is_last || waited_ms >= QUIET_MS);
-			status = is_last || count_of(&l, WAITING) == 0 ? conclude(&l) : -1;
+			status = is_last || count_of(&l, RELMQ__NO_ENDING) == 0 ? conclude(&l) : -1;
 		} else {
 			status = relmq__program_fail("send: the message is written, but memory ran out");
 		}

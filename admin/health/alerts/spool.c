@@ -266,9 +266,10 @@ void relmq__spool_adopt(relmq__spool *spool, relmq__tickets *all)
 		if (folder == NULL)
 			continue;
 
-		for (const struct dirent *entry; (entry = readdir(folder)) != NULL;)
+		int fd = dirfd(folder);
+		for (const struct dirent *entry; fd >= 0 && (entry = readdir(folder)) != NULL;)
 			if (is_ours(spool, entry->d_name) && strstr(entry->d_name, spool->id) == NULL)
-				adopt_file(spool, dirfd(folder), entry->d_name, all);
+				adopt_file(spool, fd, entry->d_name, all);
 		(void) closedir(folder);
 	}
 }

@@ -17,8 +17,8 @@
 typedef struct client {
 	relmq__management api;
 	const relmq__policy_facts *facts;
-	relmq__place at; /* the queue that is being verified */
-	json_t *listed;  /* the queues of the ladder, or all; NULL: not asked */
+	relmq__ladder_queue at; /* the queue that is being verified */
+	json_t *listed;         /* the queues of the ladder, or all; NULL: not asked */
 	relmq__policy_check *out;
 } client;
 
@@ -69,7 +69,7 @@ static const json_t *find_listed(client *c)
 	return relmq__management_find(c->listed, c->at.part.name);
 }
 
-static bool is_work_queue(const relmq__place *at)
+static bool is_work_queue(const relmq__ladder_queue *at)
 {
 	return strcmp(at->part.name, at->ladder->queue) == 0;
 }
@@ -92,7 +92,7 @@ static void note_length_limit(client *c)
 static void verify_listed(client *c)
 {
 	const relmq__settings *s = c->facts->settings;
-	relmq__place *at = &c->at;
+	relmq__ladder_queue *at = &c->at;
 	relmq__cluster cluster = c->facts->cluster;
 	relmq__cluster_count_members(&cluster, at->listed);
 
@@ -189,7 +189,7 @@ static bool verify_further_queue(client *c)
 /* The work queue comes first: its flaw is the one to name, and its counts are needed even if the time runs out. */
 static void verify_ladder(client *c)
 {
-	relmq__place *at = &c->at;
+	relmq__ladder_queue *at = &c->at;
 	unsigned version = c->facts->cluster.version;
 
 	for (size_t i = 0; relmq__ladder_part_at(at->ladder, version, i, &at->part); i++) {

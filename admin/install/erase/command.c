@@ -18,7 +18,7 @@ enum {
 };
 
 #define WORDS(constant, words) words,
-static const char *const place_words[] = { RELMQ__ERASE_PLACE_LIST(WORDS) };
+static const char *const place_words[] = { RELMQ__ERASE_STORE_LIST(WORDS) };
 
 static const char in_broker[] =
     "  messages in a work queue or a partition: they are still handled, so run this again when they are through\n"
@@ -123,11 +123,11 @@ static void print_counts(const relmq__erasure *e, const relmq__settings *s, bool
 {
 	uint64_t all = 0;
 
-	for (int place = 0; place < RELMQ__ERASE_PLACES; place++) {
-		all += e->counts[place];
-		if (e->counts[place] > 0)
+	for (int store = 0; store < RELMQ__ERASE_STORES; store++) {
+		all += e->counts[store];
+		if (e->counts[store] > 0)
 			(void) printf("%s %llu %s\n", e->changes ? "erased" : "would erase",
-			    (unsigned long long) e->counts[place], place_words[place]);
+			    (unsigned long long) e->counts[store], place_words[store]);
 	}
 
 	if (e->cancelled_count > 0)

@@ -21,15 +21,6 @@ enum {
 	QUOTED_BYTES = 64 /* of an error text; reports and tickets cut a long one */
 };
 
-bool relmq__erasure_note(relmq__erasure *e, relmq__idset *set, uint64_t hash)
-{
-	if (relmq__idset_has(set, hash))
-		return false;
-	if (!relmq__idset_add(set, hash))
-		e->failure.code = relmq__fail_nomem(&e->failure);
-	return true;
-}
-
 static bool keep(relmq__erasure *e, amqp_bytes_t *text)
 {
 	*text = relmq__msg_bytes(e->pool, text->len > 0 ? text->bytes : "", text->len);

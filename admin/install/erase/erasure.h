@@ -15,7 +15,7 @@
 #include "records/routes/routes.h"
 
 /* Each place's constant, and its words after a count. */
-#define RELMQ__ERASE_PLACE_LIST(X)                       \
+#define RELMQ__ERASE_STORE_LIST(X)                       \
 	X(OUTBOX, "row(s) of message_outbox")            \
 	X(DEFERRED, "row(s) of message_deferred")        \
 	X(PARKING, "message(s) in parking queues")       \
@@ -28,16 +28,16 @@
 	X(REPORT, "error text(s) in consumers' reports") \
 	X(TICKET, "error text(s) in relmq_problem")
 
-typedef enum relmq__erase_place {
+typedef enum relmq__erase_store {
 #define X(constant, words) RELMQ__IN_##constant,
-	RELMQ__ERASE_PLACE_LIST(X)
+	RELMQ__ERASE_STORE_LIST(X)
 #undef X
-	    RELMQ__ERASE_PLACES
-} relmq__erase_place;
+	    RELMQ__ERASE_STORES
+} relmq__erase_store;
 
 /* A message of the key in one place. An unsent row of the outbox has one such entry for each queue that gets it. */
 typedef struct relmq__stored {
-	relmq__erase_place place;
+	relmq__erase_store store;
 	relmq__row_name row; /* zero in the broker, and in a table without a numeric key */
 	amqp_bytes_t id;     /* empty: the message has none */
 	const char *queue;   /* the work queue; for an unsent row that no known queue gets, its routing key; or "" */
@@ -78,7 +78,7 @@ typedef struct relmq__erasure {
 	/* Of all rounds. */
 	relmq__idset ids, reasons;
 	relmq__idset recorded, cancelled; /* by relmq__stored_name() */
-	uint64_t counts[RELMQ__ERASE_PLACES], cancelled_count;
+	uint64_t counts[RELMQ__ERASE_STORES], cancelled_count;
 } relmq__erasure;
 
 static inline amqp_bytes_t relmq__id_of(const relmq__msg *msg)
@@ -104,8 +104,6 @@ static inline bool relmq__stored_runs(const relmq__erasure *e, const relmq__stor
 
 /* --- erasure.c ------------------------------------------------------------------------------- */
 
-/** Adds a hash to a set. A lack of memory becomes e->failure. True: the hash is new. */
-bool relmq__erasure_note(relmq__erasure *e, relmq__idset *set, uint64_t hash);
 /** Appends `m` to e->stored, with copies of its texts. A lack of memory becomes e->failure. */
 void relmq__erasure_add(relmq__erasure *e, relmq__stored m);
 /** Call between two statements, and during a wait: keeps the session and the record alive. Fails after e->failure, a
@@ -141,6 +139,8 @@ void relmq__erasure_walk(relmq__erasure *e, const relmq__route_queue *queue,
 
 /* --- scope.c --------------------------------------------------------------------------------- */
 
+/** Adds a hash to a set. A lack of memory becomes e->failure. True: the hash is new. */
+bool relmq__erasure_note(relmq__erasure *e, relmq__idset *set, uint64_t hash);
 /** Takes --queue and --all-queues. Call when e->routes are read. */
 [[nodiscard]] relmq_code relmq__scope_read(
     relmq__erasure *e, const relmq__settings *s, const relmq__args *a, relmq__error *err);

@@ -18,12 +18,12 @@ static bool is_id(const relmq__erasure *e, const char *text)
 }
 
 /* Runs and frees the statement. */
-static relmq_code change(relmq__erasure *e, relmq__erase_place place, relmq__buf *sql, relmq__error *err)
+static relmq_code change(relmq__erasure *e, relmq__erase_store store, relmq__buf *sql, relmq__error *err)
 {
 	relmq_code code = e->changes ? relmq__db_run(&e->db, sql, NULL, err) : RELMQ_OK;
 	relmq__buf_free(sql);
 	RELMQ_FAIL_POINT("erase.changed");
-	e->counts[place] += code == RELMQ_OK;
+	e->counts[store] += code == RELMQ_OK;
 	return code == RELMQ_OK ? relmq__erasure_tick(e, err) : code;
 }
 

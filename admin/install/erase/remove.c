@@ -61,7 +61,7 @@ static relmq_code end_searches(relmq__erasure *e, relmq__error *err)
 /* --- rows ------------------------------------------------------------------------------------ */
 
 typedef struct statement { /* a list of rows stands between the head and the tail */
-	relmq__erase_place place;
+	relmq__erase_store store;
 	const char *head, *tail;
 } statement;
 
@@ -87,7 +87,7 @@ static const statement parked = { RELMQ__IN_PARKED, "DELETE p FROM", JOIN_NAMED(
 
 static void list_row(relmq__buf *list, const relmq__stored *m)
 {
-	if (m->place != RELMQ__IN_FAILURE) {
+	if (m->store != RELMQ__IN_FAILURE) {
 		relmq__list_name(list, m->row);
 		return;
 	}
@@ -107,7 +107,7 @@ static relmq_code change_rows(relmq__erasure *e, const statement *s, relmq__erro
 		size_t count = 0;
 		for (relmq__buf_reset(&list); at > 0 && count < BATCH; at--) {
 			const relmq__stored *m = &e->stored[at - 1];
-			if (m->place != s->place || relmq__stored_runs(e, m) ||
+			if (m->store != s->store || relmq__stored_runs(e, m) ||
 			    (m->row.id != 0 && m->row.id == listed_row))
 				continue;
 			list_row(&list, m);
@@ -121,7 +121,7 @@ static relmq_code change_rows(relmq__erasure *e, const statement *s, relmq__erro
 		relmq__list_join(&sql, s->head, &list,
 		    s == &failures ? "c VARCHAR(510), id VARCHAR(510)" : RELMQ__LIST_NAMES, s->tail);
 		code = run(e, &sql, err);
-		e->counts[s->place] += code == RELMQ_OK ? count : 0;
+		e->counts[s->store] += code == RELMQ_OK ? count : 0;
 	}
 
 	relmq__buf_free(&list);
@@ -154,7 +154,7 @@ static relmq_code delete_from_list(
 
 static bool is_deferred(const relmq__erasure *e, const relmq__stored *m)
 {
-	return m->place == RELMQ__IN_DEFERRED && !relmq__stored_runs(e, m);
+	return m->store == RELMQ__IN_DEFERRED && !relmq__stored_runs(e, m);
 }
 
 /* Goes from the last row to the first, so that no row of the key becomes due. */
@@ -214,10 +214,10 @@ static relmq_code remove_from_broker(relmq__erasure *e, const relmq__route_queue
 	uint64_t *counts = e->counts, expected = counts[RELMQ__IN_PARKING];
 
 	for (const relmq__stored *m = e->stored; m < e->stored + e->count; m++) {
-		if (m->place != RELMQ__IN_PARKING || relmq__stored_runs(e, m) || strcmp(m->queue, queue->queue) != 0)
+		if (m->store != RELMQ__IN_PARKING || relmq__stored_runs(e, m) || strcmp(m->queue, queue->queue) != 0)
 			continue;
 		expected++;
-		counts[m->place] += !e->changes;
+		counts[m->store] += !e->changes;
 	}
 
 	if (expected > counts[RELMQ__IN_PARKING])

@@ -6,6 +6,15 @@
 #include "base/error.h"
 #include "db/literal.h"
 
+bool relmq__erasure_note(relmq__erasure *e, relmq__idset *set, uint64_t hash)
+{
+	if (relmq__idset_has(set, hash))
+		return false;
+	if (!relmq__idset_add(set, hash))
+		e->failure.code = relmq__fail_nomem(&e->failure);
+	return true;
+}
+
 static uint64_t hash_of(const char *queue)
 {
 	return relmq__hash(queue, strlen(queue));
@@ -49,7 +58,7 @@ relmq_code relmq__scope_read(relmq__erasure *e, const relmq__settings *s, const 
 
 	bool has_chosen = relmq__args_has(a, "--queue") || relmq__args_has(a, "--all-queues");
 	e->scope.needs_one_queue = !has_chosen;
-	return e->scope.sagas.failed ? relmq__fail_nomem(err) : relmq__erasure_tick(e, err);
+	return e->scope.sagas.failed || e->failure.code == RELMQ_ENOMEM ? relmq__fail_nomem(err) : RELMQ_OK;
 }
 
 bool relmq__scope_has(const relmq__erasure *e, const char *queue)

@@ -13,7 +13,7 @@
 #include "program/program.h"
 #include "settings/settings.h"
 
-typedef bool step(relmq__setup *setup, const relmq__place *at);
+typedef bool step(relmq__setup *setup, const relmq__ladder_queue *at);
 
 enum { KINDS = 2 };
 
@@ -175,7 +175,7 @@ bool relmq__setup_each_policy(relmq__setup *setup, relmq__policy_step *take, voi
 
 static bool each_place_of(relmq__setup *setup, const relmq__dlx_queue *q, json_t **queues, step *take)
 {
-	relmq__place at = { .ladder = q };
+	relmq__ladder_queue at = { .ladder = q };
 	bool ok = read_next_ladder(setup, q->queue, queues);
 
 	for (size_t i = 0; i < json_array_size(*queues); i++)
@@ -208,7 +208,7 @@ static bool each_place(relmq__setup *setup, step *take)
 
 /* Reports a user's policy whose keys relmq's policy would switch off. The broker applies only one policy to a queue,
  * that of the highest priority. */
-static void guard_other(relmq__setup *setup, const relmq__place *at, const json_t *other)
+static void guard_other(relmq__setup *setup, const relmq__ladder_queue *at, const json_t *other)
 {
 	relmq__buf keys = { 0 };
 	const char *key, *name = relmq__member_text(other, "name");
@@ -254,7 +254,7 @@ static void guard_removal(relmq__setup *setup, const relmq__policy *p)
 	}
 }
 
-static bool guard_listed(relmq__setup *setup, const relmq__place *at)
+static bool guard_listed(relmq__setup *setup, const relmq__ladder_queue *at)
 {
 	relmq__queue_control control = relmq__policy_control(at->ladder, at->listed);
 	if (control == RELMQ__OWNER_CLASSIC)
@@ -279,7 +279,7 @@ static bool guard_listed(relmq__setup *setup, const relmq__place *at)
 
 /* Checks a queue before any change. A queue that the management API does not list is absent only if AMQP agrees:
  * another `relmq setup` may have declared it since the list was read. */
-static bool guard_queue(relmq__setup *setup, const relmq__place *at)
+static bool guard_queue(relmq__setup *setup, const relmq__ladder_queue *at)
 {
 	relmq__error err = {};
 	relmq__queue_info info;
@@ -294,7 +294,7 @@ static bool guard_queue(relmq__setup *setup, const relmq__place *at)
 
 	if (!read_ladder(setup, at->ladder->queue, &queues))
 		return false;
-	relmq__place again = *at;
+	relmq__ladder_queue again = *at;
 	again.listed = relmq__management_find(queues, at->part.name);
 
 	if (again.listed == NULL)
@@ -348,7 +348,7 @@ static bool set_policy(relmq__setup *setup, const relmq__policy *p, void *unused
 }
 
 /* The policy is there if it was set before the owner declared the queue, or by relmq 0.6.0. */
-static bool remove_excluded_policy(relmq__setup *setup, const relmq__place *at)
+static bool remove_excluded_policy(relmq__setup *setup, const relmq__ladder_queue *at)
 {
 	const relmq__management_request r = { "policies", setup->settings->rabbitmq.vhost, at->policy.name,
 		.deletes = true };
@@ -382,7 +382,7 @@ static bool remove_excluded_policies(relmq__setup *setup)
 
 /* --- all steps together ----------------------------------------------------------------------- */
 
-static bool verify_place(relmq__setup *setup, const relmq__place *at)
+static bool verify_place(relmq__setup *setup, const relmq__ladder_queue *at)
 {
 	relmq__setup_verifier v;
 	relmq__setup_verifier_init(&v, setup, "queue", at->part.name);
@@ -427,7 +427,7 @@ static bool verify(relmq__setup *setup)
 }
 
 /* Prints a line for each work queue that exists; a foreign queue may not exist yet. */
-static bool say_verified(relmq__setup *setup, const relmq__place *at)
+static bool say_verified(relmq__setup *setup, const relmq__ladder_queue *at)
 {
 	if (at->listed != NULL && strcmp(at->part.name, at->ladder->queue) == 0)
 		relmq__setup_say(setup, false, "queue", at->part.name,

@@ -28,7 +28,7 @@ enum {
 	IS_BEHIND_PARKED,
 	COLUMNS
 };
-typedef enum place { CALLS, FIRST_ROWS, LATER_ROWS, PLACES } place;
+typedef enum row_kind { CALLS, FIRST_ROWS, LATER_ROWS, ROW_KINDS } row_kind;
 
 #define JOIN(table, a, b) \
 	" LEFT JOIN message_" table " " a " ON " a ".consumer = " b ".consumer AND " a ".msg_id = " b ".msg_id"
@@ -117,7 +117,7 @@ static const char *select_rows(
 }
 
 static void build(
-    relmq__buf *sql, const char *state, const relmq__waiting_queue *q, const relmq__waiting_filter *f, place p)
+    relmq__buf *sql, const char *state, const relmq__waiting_queue *q, const relmq__waiting_filter *f, row_kind p)
 {
 	const char *order =
 	    p == CALLS ? select_calls(sql, q->inbox, f) : select_rows(sql, state, q, f, p == FIRST_ROWS);
@@ -159,7 +159,7 @@ static relmq__waiter read_waiter(const relmq__waiting_queue *q, MYSQL_ROW row, c
 	return w;
 }
 
-static bool may_have(place p, const relmq__waiting_filter *f)
+static bool may_have(row_kind p, const relmq__waiting_filter *f)
 {
 	const unsigned states = f->states != 0 ? f->states : ~0U;
 	const unsigned only_first = 1U << RELMQ__DEFERRED_RETRYING | 1U << RELMQ__DEFERRED_SERVICE;
@@ -177,7 +177,7 @@ relmq_code relmq__waiting_each(const relmq__waiting_queue *q, const relmq__waiti
 	if (code == RELMQ_OK)
 		code = relmq__db_begin_snapshot(q->db, true, err);
 
-	for (place p = CALLS; p < PLACES && code == RELMQ_OK; p++) {
+	for (row_kind p = CALLS; p < ROW_KINDS && code == RELMQ_OK; p++) {
 		MYSQL_RES *res = NULL;
 		if (!may_have(p, filter))
 			continue;

@@ -45,7 +45,7 @@ static void write_subject(relmq__buf *out, const relmq__page_search *search, con
 	RELMQ__HTML(out, "</small>");
 }
 
-static void write_buttons(relmq__buf *out, const relmq__trace_place *place)
+static void write_buttons(relmq__buf *out, const relmq__trace_state *place)
 {
 	const bool parked = strcmp(place->state, "parked") == 0;
 	if (!relmq__page_acts || place->service != NULL || strstr(place->msg_id, "\\x") != NULL)
@@ -69,7 +69,7 @@ static void write_buttons(relmq__buf *out, const relmq__trace_place *place)
 }
 
 /* Links a duplicate to the message that came first. The link changes nothing, so a read-only page has it too. */
-static void write_first(relmq__buf *out, const relmq__trace_place *place)
+static void write_first(relmq__buf *out, const relmq__trace_state *place)
 {
 	const char *first = place->duplicate_of;
 	if (first == NULL || first[0] == '\0' || strstr(first, "\\x") != NULL)
@@ -85,8 +85,8 @@ static void write_places(relmq__buf *out, const relmq__page_search *search, cons
 	const char *subject = search->by_key && trace->message_count == 0 ? "This" : "The message";
 
 	RELMQ__HTML(out, "<section id='now'><h2>Now</h2>\n");
-	for (size_t i = 0; i < trace->place_count; i++) {
-		const relmq__trace_place *place = &trace->places[i];
+	for (size_t i = 0; i < trace->state_count; i++) {
+		const relmq__trace_state *place = &trace->states[i];
 
 		RELMQ__HTML(out, "<article class='card %s'><div class='head'><h3 class='tone'>%s</h3>",
 		    tone_of(place->state), place->state);

@@ -20,7 +20,7 @@ typedef struct relmq__action_run relmq__action_run;
  *  `*id` is then that action's. Otherwise call relmq__action_finish(); `a` and `s` must live until it returns.
  *  @retval RELMQ_ESCHEMA message_action cannot be written, and nothing is done without a record */
 [[nodiscard]] relmq_code relmq__action_begin(relmq__catalog *c, const relmq__settings *s, const relmq__action *a,
-    uint64_t *id, relmq__action_run **run, relmq__error *err);
+    uint64_t *id, relmq__action_run **out, relmq__error *err);
 
 /** Does the work and frees `run`. May take hours; relmq__catalog_stop() ends it. Progress and outcome go into the
  *  record: see relmq__actions_read(). */

@@ -14,7 +14,7 @@ static void count_message(relmq__seen_action *a, const relmq__where *w)
 	bool of_outbox = a->kind >= RELMQ__ACT_RETRY;
 	if (of_outbox ? w->state == RELMQ__IS_UNKNOWN : w->state >= RELMQ__IS_REPLACED)
 		a->since.succeeded++;
-	else if (of_outbox ? w->state != RELMQ__IS_UNSENT : w->failed_us >= a->began_us)
+	else if (of_outbox ? !relmq__message_awaits_relay(w->state) : w->failed_us >= a->began_us)
 		a->since.failed++;
 }
 

@@ -33,9 +33,9 @@ static void print_timeline(const relmq__trace *t)
 	for (size_t i = 0; i < t->note_count; i++)
 		(void) printf("note: %s\n", t->notes[i]);
 
-	(void) printf("\nnow: the saga %s\n", t->places[0].text);
-	if (t->places[0].command[0] != '\0')
-		(void) printf("     %s\n", t->places[0].command);
+	(void) printf("\nnow: the saga %s\n", t->states[0].text);
+	if (t->states[0].command[0] != '\0')
+		(void) printf("     %s\n", t->states[0].command);
 }
 
 void relmq__sagas_json_text(relmq__buf *out, const char *name, const char *text)
@@ -92,7 +92,7 @@ static void add_saga(relmq__buf *out, const relmq__seen_saga *saga)
 	for (size_t i = 0; i < json_array_size(saga->history); i++)
 		add_entry(out, json_array_get(saga->history, i));
 	relmq__json_end_array(out);
-	relmq__sagas_json_text(out, "command", t.failed ? NULL : t.places[0].command);
+	relmq__sagas_json_text(out, "command", t.failed ? NULL : t.states[0].command);
 	relmq__json_end_object(out);
 
 	relmq__trace_free(&t);

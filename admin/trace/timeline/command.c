@@ -64,8 +64,8 @@ static void print_text(const relmq__trace *t)
 	for (size_t i = 0; i < t->note_count; i++)
 		(void) printf("note: %s\n", t->notes[i]);
 
-	for (size_t i = 0; i < t->place_count; i++) {
-		const relmq__trace_place *p = &t->places[i];
+	for (size_t i = 0; i < t->state_count; i++) {
+		const relmq__trace_state *p = &t->states[i];
 		(void) printf("now: ");
 		print_subject(p->msg_id, p->consumer, p->saga, p->service);
 		(void) printf(" %s\n", p->text);

@@ -25,7 +25,7 @@ static void add_event(relmq__buf *b, const relmq__trace_event *e, bool for_servi
 }
 
 /* 0.5.0 shows a service's `command`, and compares it with RELMQ__TRACE_ASK_STATUS. Later versions use `queue`. */
-static void add_place(relmq__buf *b, const relmq__trace_place *p, bool for_service)
+static void add_place(relmq__buf *b, const relmq__trace_state *p, bool for_service)
 {
 	relmq__json_object(b, NULL);
 	relmq__json_string(b, "state", p->state);
@@ -53,7 +53,7 @@ void relmq__trace_json(const relmq__trace *t, bool for_service, relmq__buf *b)
 	else
 		relmq__json_object(b, NULL);
 	relmq__json_uint(b, "messages", t->message_count);
-	relmq__json_bool(b, "more", t->more || t->event_count > max || t->place_count > max);
+	relmq__json_bool(b, "more", t->more || t->event_count > max || t->state_count > max);
 
 	relmq__json_array(b, "events");
 	for (size_t i = 0; i < t->event_count && i < max; i++)
@@ -66,8 +66,8 @@ void relmq__trace_json(const relmq__trace *t, bool for_service, relmq__buf *b)
 	relmq__json_end_array(b);
 
 	relmq__json_array(b, "now");
-	for (size_t i = 0; i < t->place_count && i < max; i++)
-		add_place(b, &t->places[i], for_service);
+	for (size_t i = 0; i < t->state_count && i < max; i++)
+		add_place(b, &t->states[i], for_service);
 	relmq__json_end_array(b);
 
 	relmq__json_end_object(b);

@@ -5,6 +5,12 @@
 #include "admin/audit/rounds/audit.h"
 #include "admin/trace/timeline/rows.h"
 
+/* The state of a row in message_deferred changes with the clock, also between two statements of one snapshot. */
+static bool agree(relmq__message_state a, relmq__message_state b)
+{
+	return a == b || (relmq__message_is_deferred(a) && relmq__message_is_deferred(b));
+}
+
 /* The first offer with the state that relmq__where_find() has given for the question; or NULL. A duplicate is done for
  * that function, and its row of message_failure may say "done" too, so a duplicate's offer goes before the others. */
 static const struct offer *true_offer(const relmq__traced *traced, size_t question)
@@ -12,7 +18,7 @@ static const struct offer *true_offer(const relmq__traced *traced, size_t questi
 	const struct offer *found = NULL;
 
 	for (const struct offer *o = traced->offers; o < traced->offers + traced->offer_count; o++) {
-		if (o->question != question || o->state != traced->questions[question].state)
+		if (o->question != question || !agree(o->place.is, traced->questions[question].state))
 			continue;
 		if (found == NULL || o->place.duplicate_of != NULL)
 			found = o;
@@ -38,7 +44,7 @@ static void choose_places(relmq__traced *traced, const relmq__trace_id *id)
 		if (o == NULL)
 			continue;
 
-		relmq__trace_add_place(traced->trace, &o->place);
+		relmq__trace_add_state(traced->trace, &o->place);
 		traced->trace->in_broker = traced->trace->in_broker || relmq__trace_asks_status(o->place.command);
 		traced->sent = false;
 	}
@@ -61,7 +67,7 @@ static void read_sought(relmq__traced *traced)
 void relmq__trace_message(relmq__trace_search *s, const relmq__trace_id *id)
 {
 	relmq__trace *t = s->trace;
-	size_t places_before = t->place_count;
+	size_t places_before = t->state_count;
 	relmq__traced traced = { .search = s, .trace = t };
 
 	traced.id = relmq__trace_printable(t, id->bytes, id->len);
@@ -84,7 +90,7 @@ void relmq__trace_message(relmq__trace_search *s, const relmq__trace_id *id)
 
 	choose_places(&traced, id);
 	if (traced.sent) {
-		place(&traced, "sent",
+		add_state(&traced, RELMQ__IS_UNKNOWN, "sent",
 		    without_broker(&traced)
 		        ? "was sent, and no queue has a record of it any more"
 		        : "was sent: it lies in a queue, a handler has it, or another program took it",
@@ -92,5 +98,5 @@ void relmq__trace_message(relmq__trace_search *s, const relmq__trace_id *id)
 		t->in_broker = true;
 	}
 
-	t->message_count += t->place_count > places_before;
+	t->message_count += t->state_count > places_before;
 }

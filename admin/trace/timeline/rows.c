@@ -38,7 +38,7 @@ static bool is_about(const relmq__where *w, const char *inbox, const char *queue
 }
 
 void relmq__trace_offer(
-    relmq__traced *traced, relmq__where_state is, const char *state, const char *what, const char *command)
+    relmq__traced *traced, relmq__message_state is, const char *state, const char *what, const char *command)
 {
 	size_t i = 0;
 	while (i < traced->question_count && !is_about(&traced->questions[i], traced->inbox, traced->queue))
@@ -51,9 +51,18 @@ void relmq__trace_offer(
 		    (relmq__where){ .queue = traced->queue, .inbox = traced->inbox };
 
 	const char *queue = relmq__trace_printable(traced->trace, queue_of(traced), strlen(queue_of(traced)));
-	const relmq__trace_place offered = { traced->id, traced->consumer, state, what, command, "", NULL, queue,
-		traced->duplicate_of };
-	traced->offers[traced->offer_count++] = (struct offer){ offered, is, i };
+	const relmq__trace_state offered = { traced->id, traced->consumer, state, what, command, "", NULL, queue,
+		traced->duplicate_of, is };
+	traced->offers[traced->offer_count++] = (struct offer){ offered, i };
+}
+
+void relmq__trace_event_at(const relmq__traced *traced, int column, relmq__event_kind kind, const char *what)
+{
+#define NAME(constant, name) [RELMQ__EVENT_##constant] = name,
+	static const char *const names[] = { RELMQ__EVENT_LIST(NAME) };
+	relmq__trace_add_event(traced->trace,
+	    &(relmq__trace_event){
+	        number(traced, column), traced->id, traced->consumer, names[kind], what, "", NULL, kind });
 }
 
 void relmq__trace_rows(relmq__traced *traced, void (*read_row)(relmq__traced *traced), const char *sql)

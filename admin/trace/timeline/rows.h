@@ -33,8 +33,7 @@ typedef struct relmq__traced {
 	const char *acted_on; /* the queue of the newest action; or NULL */
 	relmq__where questions[CONSUMERS_MAX];
 	struct offer {
-		relmq__trace_place place;
-		relmq__where_state state;
+		relmq__trace_state place;
 		size_t question;
 	} offers[OFFERS_MAX];
 	size_t question_count, offer_count;
@@ -85,25 +84,22 @@ static inline const char *due(const relmq__traced *traced, int column)
 	return TEXT("%s due %s", is_future(traced, column) ? "is" : "was", when(traced, column));
 }
 
-static inline void event(const relmq__traced *traced, int column, const char *name, const char *what)
+static inline void add_state(
+    const relmq__traced *traced, relmq__message_state is, const char *state, const char *what, const char *command)
 {
-	relmq__trace_add_event(traced->trace,
-	    &(relmq__trace_event){ number(traced, column), traced->id, traced->consumer, name, what, "", NULL });
-}
-
-static inline void place(const relmq__traced *traced, const char *state, const char *what, const char *command)
-{
-	relmq__trace_add_place(
-	    traced->trace, &(relmq__trace_place){ traced->id, "", state, what, command, .saga = "" });
+	relmq__trace_add_state(
+	    traced->trace, &(relmq__trace_state){ traced->id, "", state, what, command, .saga = "", .is = is });
 }
 
 /* --- rows.c ---------------------------------------------------------------------------------- */
 
+/** Adds an event of the current row's consumer, at the time in `column`. */
+void relmq__trace_event_at(const relmq__traced *traced, int column, relmq__event_kind kind, const char *what);
 /** Calls `read_row` for each row. The first two columns of every statement are the consumer and the queue, or ''. */
 void relmq__trace_rows(relmq__traced *traced, void (*read_row)(relmq__traced *traced), const char *sql);
 /** Notes the place to show for the current row's consumer, if relmq__where_find() later gives the state `is`. */
 void relmq__trace_offer(
-    relmq__traced *traced, relmq__where_state is, const char *state, const char *what, const char *command);
+    relmq__traced *traced, relmq__message_state is, const char *state, const char *what, const char *command);
 /** The command `relmq waiting VERB` for the current row's queue. `last` begins with a blank. */
 const char *relmq__trace_waiting(const relmq__traced *traced, const char *verb, const char *last);
 

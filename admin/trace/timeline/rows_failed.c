@@ -19,7 +19,7 @@ static void read_action_row(relmq__traced *traced)
 	if (number(traced, A_STATE) == RELMQ__ACTION_FAILED)
 		end = ", which did not complete";
 
-	event(traced, A_AT, "action",
+	relmq__trace_event_at(traced, A_AT, RELMQ__EVENT_ACTION,
 	    TEXT("%s by %s, in action %s%s%s%s%s", kind, text(traced, A_WHO), text(traced, A_ACTION), end,
 	        strcmp(kind, relmq__action_names[RELMQ__ACT_REDIRECT]) == 0 ? TEXT(" (%s)", text(traced, A_WHAT)) : "",
 	        traced->lengths[A_WHY] > 0 ? ": " : "", text(traced, A_WHY)));
@@ -109,10 +109,10 @@ static void offer_retry(relmq__traced *traced)
 	const char *next = TEXT("attempt %lld %s", (long long) number(traced, F_ATTEMPT) + 1, due(traced, F_STATE_AT));
 
 	if (is_future(traced, F_STATE_AT))
-		relmq__trace_offer(traced, RELMQ__IS_RETRYING, "retrying",
+		relmq__trace_offer(traced, RELMQ__IS_RETRYING_ELSEWHERE, "retrying",
 		    TEXT("waits for a retry in queue %s; %s", text(traced, F_QUEUE), next), "");
 	else
-		relmq__trace_offer(traced, RELMQ__IS_RETRYING, "due",
+		relmq__trace_offer(traced, RELMQ__IS_RETRYING_ELSEWHERE, "due",
 		    TEXT("should be back in queue %s; %s", text(traced, F_QUEUE), next), RELMQ__TRACE_ASK_STATUS);
 }
 
@@ -122,16 +122,16 @@ static void read_failure_row(relmq__traced *traced)
 	bool in_table = without_broker(traced) || number(traced, F_IN_TABLE) != 0; /* the row there gives the events */
 
 	if (number(traced, F_FAILURES) > 1)
-		event(traced, F_FIRST_FAILED, "failed",
+		relmq__trace_event_at(traced, F_FIRST_FAILED, RELMQ__EVENT_FAILED,
 		    TEXT("first of %s failures: %s", text(traced, F_FAILURES), text(traced, F_FIRST_REASON)));
 	if (number(traced, F_FAILURES) > 0) /* 0: a command has parked the message */
-		event(traced, F_FAILED, "failed",
+		relmq__trace_event_at(traced, F_FAILED, RELMQ__EVENT_FAILED,
 		    TEXT("attempt %s: %s", text(traced, F_ATTEMPT), text(traced, F_REASON)));
 
 	switch (number(traced, F_STATE)) {
 	case RELMQ__FAILURE_PARKED:
 		if (!in_table)
-			event(traced, F_STATE_AT, "parked", TEXT("in %s", parking));
+			relmq__trace_event_at(traced, F_STATE_AT, RELMQ__EVENT_PARKED, TEXT("in %s", parking));
 		relmq__trace_offer(traced, RELMQ__IS_PARKED, "parked", TEXT("is parked in %s", parking),
 		    TEXT("relmq parked replay --queue %s%s", word(traced, F_QUEUE), traced->operand));
 		relmq__trace_offer(traced, RELMQ__IS_LOST, "lost",
@@ -144,13 +144,13 @@ static void read_failure_row(relmq__traced *traced)
 		break;
 	case RELMQ__FAILURE_REPLAYED:
 		if (!in_table)
-			event(traced, F_STATE_AT, "replayed", TEXT("from %s", parking));
+			relmq__trace_event_at(traced, F_STATE_AT, RELMQ__EVENT_REPLAYED, TEXT("from %s", parking));
 		relmq__trace_offer(traced, RELMQ__IS_REPLAYED, "replayed",
 		    TEXT("was replayed %s, and has no outcome here since", when(traced, F_STATE_AT)),
 		    RELMQ__TRACE_ASK_STATUS);
 		break;
 	case RELMQ__FAILURE_DROPPED:
-		event(traced, F_STATE_AT, "dropped", TEXT("from %s", parking));
+		relmq__trace_event_at(traced, F_STATE_AT, RELMQ__EVENT_DROPPED, TEXT("from %s", parking));
 		offer_dropped(traced);
 		break;
 	case RELMQ__FAILURE_ANSWERED:
@@ -180,10 +180,10 @@ enum { P_QUEUE = 1, P_ROW, P_REASON, P_PARKED, P_REPLAY, P_REPLAYED };
 static void read_parked_row(relmq__traced *traced)
 {
 	const char *row = TEXT("row %s of message_parked", text(traced, P_ROW));
-	event(traced, P_PARKED, "parked", TEXT("in %s: %s", row, text(traced, P_REASON)));
+	relmq__trace_event_at(traced, P_PARKED, RELMQ__EVENT_PARKED, TEXT("in %s: %s", row, text(traced, P_REASON)));
 
 	if (traced->row[P_REPLAYED] != NULL) {
-		event(traced, P_REPLAYED, "replayed", TEXT("from %s", row));
+		relmq__trace_event_at(traced, P_REPLAYED, RELMQ__EVENT_REPLAYED, TEXT("from %s", row));
 		relmq__trace_offer(traced, RELMQ__IS_REPLAYED, "replayed",
 		    TEXT("was replayed %s, and has no outcome here since", when(traced, P_REPLAYED)),
 		    RELMQ__TRACE_ASK_STATUS);

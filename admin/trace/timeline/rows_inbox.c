@@ -11,9 +11,9 @@ enum { I_STATE = 2, I_OWNER, I_CREATED, I_PROCESSED, I_LEASE, I_DUPLICATE_OF, I_
  * is. */
 static const char *remark_on_start(const relmq__traced *traced)
 {
-	for (size_t i = 0; i < traced->trace->place_count; i++)
-		if (traced->trace->places[i].saga[0] != '\0' &&
-		    strcmp(traced->trace->places[i].msg_id, traced->id) == 0)
+	for (size_t i = 0; i < traced->trace->state_count; i++)
+		if (traced->trace->states[i].saga[0] != '\0' &&
+		    strcmp(traced->trace->states[i].msg_id, traced->id) == 0)
 			return "; the saga that it started has a state of its own";
 	return "";
 }
@@ -21,7 +21,8 @@ static const char *remark_on_start(const relmq__traced *traced)
 static void read_replaced_row(relmq__traced *traced)
 {
 	size_t prefix = strlen(RELMQ__INBOX_REPLACED);
-	event(traced, I_PROCESSED, "replaced", TEXT("%s claimed the id", text(traced, I_OWNER)));
+	relmq__trace_event_at(
+	    traced, I_PROCESSED, RELMQ__EVENT_REPLACED, TEXT("%s claimed the id", text(traced, I_OWNER)));
 	relmq__trace_offer(traced, RELMQ__IS_REPLACED, "replaced",
 	    TEXT("will not run: %s stands in for it", text(traced, I_OWNER)),
 	    trace_command(traced, traced->row[I_OWNER] + prefix, traced->lengths[I_OWNER] - prefix));
@@ -33,7 +34,7 @@ static void read_duplicate_row(relmq__traced *traced)
 	const size_t len = traced->lengths[I_DUPLICATE_OF];
 	const char *first = len > 0 ? text(traced, I_DUPLICATE_OF) : "an earlier message";
 
-	event(traced, I_PROCESSED, "duplicate",
+	relmq__trace_event_at(traced, I_PROCESSED, RELMQ__EVENT_DUPLICATE,
 	    TEXT("once_per dropped the message, because %s had done its step", first));
 
 	traced->duplicate_of = text(traced, I_DUPLICATE_OF);
@@ -70,8 +71,8 @@ static void read_claim_of_key(relmq__traced *traced)
 	if (claim != NULL) {
 		const char *what = TEXT("the handler claimed the idempotency key %s, and committed its effect", key);
 		relmq__trace_add_event(t,
-		    &(relmq__trace_event){
-		        relmq__field_number(claim[0]), traced->id, traced->consumer, "claimed", what, "", NULL });
+		    &(relmq__trace_event){ relmq__field_number(claim[0]), traced->id, traced->consumer, "claimed", what,
+		        "", NULL, RELMQ__EVENT_CLAIMED });
 	}
 	mysql_free_result(res);
 }
@@ -84,7 +85,8 @@ static bool read_handlers_row(relmq__traced *traced)
 	if (len <= 0 || strcmp(traced->consumer + len, RELMQ__INBOX_HANDLER) != 0)
 		return false;
 	traced->consumer = TEXT("%.*s", len, traced->consumer);
-	event(traced, I_PROCESSED, "claimed", "the handler claimed the id, and committed its effect");
+	relmq__trace_event_at(
+	    traced, I_PROCESSED, RELMQ__EVENT_CLAIMED, "the handler claimed the id, and committed its effect");
 	return true;
 }
 
@@ -103,7 +105,7 @@ static void read_inbox_row(relmq__traced *traced)
 
 	if (number(traced, I_STATE) == RELMQ__INBOX_DONE &&
 	    strcmp(text(traced, I_OWNER), RELMQ__INBOX_PREEMPTED) == 0) {
-		event(traced, I_PROCESSED, "preempted",
+		relmq__trace_event_at(traced, I_PROCESSED, RELMQ__EVENT_PREEMPTED,
 		    "a saga's undo or relmq erase claimed the id, and no handler completed the message");
 		relmq__trace_offer(traced, RELMQ__IS_PREEMPTED, "preempted",
 		    "will not run: a saga's undo has claimed its id, or it was erased", "");
@@ -116,13 +118,13 @@ static void read_inbox_row(relmq__traced *traced)
 	}
 
 	if (number(traced, I_STATE) == RELMQ__INBOX_DONE) {
-		event(traced, I_PROCESSED, "done", "the handler succeeded");
+		relmq__trace_event_at(traced, I_PROCESSED, RELMQ__EVENT_DONE, "the handler succeeded");
 		relmq__trace_offer(traced, RELMQ__IS_DONE, "done",
 		    TEXT("was done %s%s", when(traced, I_PROCESSED), remark_on_start(traced)), "");
 		return;
 	}
 
-	event(traced, I_CREATED, "started", "a handler got the message");
+	relmq__trace_event_at(traced, I_CREATED, RELMQ__EVENT_STARTED, "a handler got the message");
 	if (is_future(traced, I_LEASE))
 		relmq__trace_offer(traced, RELMQ__IS_RUNNING, "running",
 		    TEXT("is claimed for a handler by %s; the lease ends %s", text(traced, I_OWNER),

@@ -33,7 +33,7 @@ static void place_behind(const relmq__traced *traced)
 
 	MYSQL_ROW holder = res != NULL ? mysql_fetch_row(res) : NULL;
 	if (holder != NULL)
-		place(traced, "behind",
+		add_state(traced, RELMQ__IS_BEHIND, "behind",
 		    TEXT("waits in the outbox behind the %s row %s of its key", holder[0], text(traced, O_HOLDER)),
 		    trace_command(traced, holder[1], mysql_fetch_lengths(res)[1]));
 
@@ -59,15 +59,17 @@ static relmq__broker_route ask_route(const relmq__traced *traced)
 
 /* Proposes a retry for a refused row. For an abandoned one that is a dry run: a person may have skipped the row on
  * purpose. If the destination does not exist, a retry would be refused again, so the cause is explained instead. */
-static void place_refused_row(const relmq__traced *traced, const char *state, const char *what)
+static void propose_retry(const relmq__traced *traced, const char *what)
 {
 	relmq__trace_search *s = traced->search;
 	bool abandoned = number(traced, O_STATUS) == RELMQ__ABANDONED;
+	relmq__message_state is = abandoned ? RELMQ__IS_ABANDONED : RELMQ__IS_REFUSED;
+	const char *state = abandoned ? "abandoned" : "refused";
 	const char *filters = TEXT(" --key %s --exchange %s --routing-key %s --msg-id %s", word(traced, O_KEY),
 	    word(traced, O_EXCHANGE), word(traced, O_ROUTING), word(traced, O_ID));
 
 	if (traced->row[O_ERROR] == NULL || !relmq__is_no_route(traced->row[O_ERROR]) || s->code != RELMQ_OK) {
-		place(traced, state, what,
+		add_state(traced, is, state, what,
 		    abandoned ? TEXT("relmq outbox retry --all --status abandoned%s", filters)
 		              : TEXT("relmq outbox retry %s", text(traced, O_ROW)));
 		return;
@@ -85,7 +87,7 @@ static void place_refused_row(const relmq__traced *traced, const char *state, co
 	relmq__bindings_free(&bindings);
 
 	const char *cause = relmq__trace_take(traced->trace, &why);
-	place(traced, state, TEXT("%s; %s", what, relmq__trace_printable(traced->trace, cause, strlen(cause))),
+	add_state(traced, is, state, TEXT("%s; %s", what, relmq__trace_printable(traced->trace, cause, strlen(cause))),
 	    command.len > 0 ? relmq__trace_take(traced->trace, &command)
 	                    : TEXT("relmq outbox show %s", text(traced, O_ROW)));
 }
@@ -95,36 +97,39 @@ static void read_outbox_row(relmq__traced *traced)
 	const char *to =
 	    traced->lengths[O_EXCHANGE] > 0 ? TEXT("exchange %s, routing key", text(traced, O_EXCHANGE)) : "queue";
 
-	event(traced, O_CREATED, "written",
+	relmq__trace_event_at(traced, O_CREATED, RELMQ__EVENT_WRITTEN,
 	    TEXT("outbox row %s for %s %s%s%s", text(traced, O_ROW), to, text(traced, O_ROUTING),
 	        traced->lengths[O_KEY] > 0 ? ", key " : "", text(traced, O_KEY)));
 	int64_t status = number(traced, O_STATUS);
 	if (status == RELMQ__FAILED)
-		event(traced, O_UPDATED, "refused",
+		relmq__trace_event_at(traced, O_UPDATED, RELMQ__EVENT_REFUSED,
 		    TEXT("%s time(s): %s", text(traced, O_REFUSALS), text(traced, O_ERROR)));
 
 	if (traced->row[O_HOLDER] != NULL && traced->search->settings->publisher.ordering != RELMQ__ORDER_NONE) {
 		place_behind(traced);
 	} else if (status == RELMQ__SENT && strcmp(text(traced, O_ERROR), RELMQ__DROPPED_ERROR) == 0) {
-		place(traced, "dropped", "had no subscriber, and was dropped as publisher.unroutable says", "");
+		add_state(traced, RELMQ__IS_DROPPED, "dropped",
+		    "had no subscriber, and was dropped as publisher.unroutable says", "");
 	} else if (status == RELMQ__SENT) {
-		event(traced, O_UPDATED, "sent",
+		relmq__trace_event_at(traced, O_UPDATED, RELMQ__EVENT_SENT,
 		    without_broker(traced) ? "the relay passed the message on" : "the broker confirmed the message");
 		traced->sent = true;
 	} else if (status == RELMQ__FAILED) {
-		place_refused_row(traced, "refused",
-		    TEXT("waits in the outbox after a refusal; the next attempt %s", due(traced, O_NEXT)));
+		propose_retry(
+		    traced, TEXT("waits in the outbox after a refusal; the next attempt %s", due(traced, O_NEXT)));
 	} else if (status == RELMQ__ABANDONED) {
-		event(traced, O_UPDATED, "abandoned", text(traced, O_ERROR));
-		place_refused_row(traced, "abandoned", "is abandoned in the outbox; no relay will send it");
+		relmq__trace_event_at(traced, O_UPDATED, RELMQ__EVENT_ABANDONED, text(traced, O_ERROR));
+		propose_retry(traced, "is abandoned in the outbox; no relay will send it");
 	} else if (status == RELMQ__SCHEDULED) {
-		place(traced, "scheduled", TEXT("is scheduled in the outbox, and %s", due(traced, O_NEXT)),
+		add_state(traced, RELMQ__IS_SCHEDULED, "scheduled",
+		    TEXT("is scheduled in the outbox, and %s", due(traced, O_NEXT)),
 		    is_future(traced, O_NEXT) ? "" : RELMQ__TRACE_ASK_STATUS);
 	} else if (relmq__destination_is_paused(traced->search->db, traced->row[O_EXCHANGE], traced->row[O_ROUTING])) {
-		place(traced, "paused", "waits in the outbox, because the relay has paused its destination",
-		    RELMQ__TRACE_ASK_STATUS);
+		add_state(traced, RELMQ__IS_BEHIND, "paused",
+		    "waits in the outbox, because the relay has paused its destination", RELMQ__TRACE_ASK_STATUS);
 	} else {
-		place(traced, "pending", TEXT("waits in the outbox for a relay; written %s", when(traced, O_CREATED)),
+		add_state(traced, RELMQ__IS_UNSENT, "pending",
+		    TEXT("waits in the outbox for a relay; written %s", when(traced, O_CREATED)),
 		    RELMQ__TRACE_ASK_STATUS);
 	}
 }

@@ -157,11 +157,11 @@ void relmq__trace_saga(relmq__trace *t, const relmq__seen_saga *saga)
 		    bracketed(t, "reply: ", member(t, entry, "reply")), what_followed(t, entry));
 		relmq__trace_add_event(t,
 		    &(relmq__trace_event){ json_integer_value(json_object_get(entry, "at_us")), id, "",
-		        relmq__sagas_state_word(relmq__sagas_state_after(entry)), text, name, NULL });
+		        relmq__sagas_state_word(relmq__sagas_state_after(entry)), text, name, .service = NULL });
 	}
 
-	relmq__trace_add_place(t,
-	    &(relmq__trace_place){ id, "", relmq__sagas_state_word(saga->state), where_it_stands(t, saga),
+	relmq__trace_add_state(t,
+	    &(relmq__trace_state){ id, "", relmq__sagas_state_word(saga->state), where_it_stands(t, saga),
 	        what_helps(t, saga), .saga = name });
 	t->saga_count++;
 }

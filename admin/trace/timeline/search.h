@@ -38,7 +38,6 @@ typedef struct relmq__trace_search {
 	relmq_code code; /* the first failure, after which no statement is sent */
 	relmq__error *err;
 	relmq__finder finder;
-	relmq__deferred_sql deferred;
 	const char *msg_id_index; /* the index of message_outbox to force for msg_id; see outbox/indexes.h */
 	int64_t now_us;
 	int64_t since_ms;                  /* see relmq__trace_read_key() */

@@ -44,7 +44,7 @@ static const char *word_of(
 
 /* The command for a place at which the service sees something to do. Where the state does not say what, or the queue is
  * not known, a trace at that service proposes the repair. */
-static const char *command_for(relmq__trace *t, const relmq__trace_place *p)
+static const char *command_for(relmq__trace *t, const relmq__trace_state *p)
 {
 	const char *id = word_of(t, p->msg_id, relmq__trace_operand);
 	const char *queue = word_of(t, p->queue, relmq__trace_word), *saga = word_of(t, p->saga, relmq__trace_word);
@@ -63,7 +63,7 @@ static const char *command_for(relmq__trace *t, const relmq__trace_place *p)
 	return relmq__trace_format(t, "relmq trace%s", id);
 }
 
-static void propose(relmq__trace *t, relmq__trace_place *p, const char *theirs)
+static void propose(relmq__trace *t, relmq__trace_state *p, const char *theirs)
 {
 	if (theirs[0] == '\0')
 		return;
@@ -92,7 +92,7 @@ static void add_event(relmq__trace *t, const json_t *item, const char *service)
 
 static void add_place(relmq__trace *t, const json_t *item, const char *service)
 {
-	relmq__trace_place p = { text_of(t, item, "msg_id"), text_of(t, item, "consumer"), text_of(t, item, "state"),
+	relmq__trace_state p = { text_of(t, item, "msg_id"), text_of(t, item, "consumer"), text_of(t, item, "state"),
 		sentence_of(t, relmq__answer_text(item, "text")), "", .saga = text_of(t, item, "saga"),
 		.service = service, .queue = text_of(t, item, "queue") };
 	bool is_new_message = p.saga[0] == '\0';
@@ -102,7 +102,7 @@ static void add_place(relmq__trace *t, const json_t *item, const char *service)
 	if (strcmp(p.state, "duplicate") == 0)
 		p.duplicate_of = text_of(t, item, "duplicate_of");
 
-	for (const relmq__trace_place *o = t->places; o < t->places + t->place_count; o++) {
+	for (const relmq__trace_state *o = t->states; o < t->states + t->state_count; o++) {
 		if (strcmp(o->msg_id, p.msg_id) != 0 || strcmp(o->saga, p.saga) != 0 ||
 		    strcmp(o->state, "unknown") == 0)
 			continue;
@@ -114,7 +114,7 @@ static void add_place(relmq__trace *t, const json_t *item, const char *service)
 	t->message_count += is_new_message;
 	t->saga_count += p.saga[0] != '\0';
 	propose(t, &p, relmq__answer_text(item, "command"));
-	relmq__trace_add_place(t, &p);
+	relmq__trace_add_state(t, &p);
 }
 
 static void add_answer(relmq__trace *t, const relmq__service_answer *a)
@@ -137,10 +137,10 @@ static void add_answer(relmq__trace *t, const relmq__service_answer *a)
 }
 
 /* "unknown" and "sent" say only that one database knows no more. */
-static bool is_outdated(const relmq__trace *t, const relmq__trace_place *p)
+static bool is_outdated(const relmq__trace *t, const relmq__trace_state *p)
 {
-	for (size_t i = 0; strcmp(p->state, "sent") == 0 && i < t->place_count; i++)
-		if (t->places[i].consumer[0] != '\0' && strcmp(t->places[i].msg_id, p->msg_id) == 0)
+	for (size_t i = 0; strcmp(p->state, "sent") == 0 && i < t->state_count; i++)
+		if (t->states[i].consumer[0] != '\0' && strcmp(t->states[i].msg_id, p->msg_id) == 0)
 			return true;
 	return strcmp(p->state, "unknown") == 0 && t->message_count + t->saga_count > 0;
 }
@@ -164,14 +164,14 @@ void relmq__trace_ask_services(relmq__trace *t, const relmq__settings *s, const 
 
 	size_t kept = 0;
 	bool in_broker = false;
-	for (size_t i = 0; i < t->place_count; i++) {
-		const relmq__trace_place p = t->places[i];
+	for (size_t i = 0; i < t->state_count; i++) {
+		const relmq__trace_state p = t->states[i];
 		if (is_outdated(t, &p))
 			continue;
 		in_broker = in_broker || relmq__trace_asks_status(p.command);
-		t->places[kept++] = p;
+		t->states[kept++] = p;
 	}
 
-	t->place_count = kept;
+	t->state_count = kept;
 	t->in_broker = t->in_broker && in_broker;
 }

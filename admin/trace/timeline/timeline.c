@@ -134,19 +134,19 @@ void relmq__trace_add_event(relmq__trace *t, const relmq__trace_event *event)
 	t->events = events;
 }
 
-void relmq__trace_add_place(relmq__trace *t, const relmq__trace_place *place)
+void relmq__trace_add_state(relmq__trace *t, const relmq__trace_state *state)
 {
-	relmq__trace_place *places = grow(t, t->places, t->place_count, sizeof(*places));
-	if (places == NULL)
+	relmq__trace_state *states = grow(t, t->states, t->state_count, sizeof(*states));
+	if (states == NULL)
 		return;
 
-	relmq__trace_place *added = &places[t->place_count++];
-	*added = *place;
-	t->places = places;
+	relmq__trace_state *added = &states[t->state_count++];
+	*added = *state;
+	t->states = states;
 
-	if (place->service == NULL) {
-		added->text = sentence(t, place->text);
-		added->command = relmq__trace_command(t, place->command);
+	if (state->service == NULL) {
+		added->text = sentence(t, state->text);
+		added->command = relmq__trace_command(t, state->command);
 	}
 }
 
@@ -168,7 +168,7 @@ void relmq__trace_free(relmq__trace *t)
 	}
 
 	free(t->events);
-	free(t->places);
+	free(t->states);
 	free(t->notes);
 	relmq__layouts_free(&t->layouts);
 	*t = (relmq__trace){ 0 };

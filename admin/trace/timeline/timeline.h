@@ -6,6 +6,7 @@
 #ifndef RELMQ_ADMIN_TRACE_TIMELINE_TIMELINE_H
 #define RELMQ_ADMIN_TRACE_TIMELINE_TIMELINE_H
 
+#include "admin/lookup/state.h"
 #include "base/buf.h"
 #include "records/queues/layout.h"
 
@@ -17,6 +18,35 @@
 
 enum { RELMQ__TRACE_MESSAGES_MAX = 100, RELMQ__TRACE_TIME_SIZE = 32 };
 
+/* What can happen to a message in this database. The events of steps, sagas and other services have only a name. */
+#define RELMQ__EVENT_LIST(X)      \
+	X(WRITTEN, "written")     \
+	X(REFUSED, "refused")     \
+	X(SENT, "sent")           \
+	X(ABANDONED, "abandoned") \
+	X(QUEUED, "queued")       \
+	X(HELD, "held")           \
+	X(STARTED, "started")     \
+	X(FAILED, "failed")       \
+	X(PARKED, "parked")       \
+	X(REPLAYED, "replayed")   \
+	X(DROPPED, "dropped")     \
+	X(ACTION, "action")       \
+	X(CLAIMED, "claimed")     \
+	X(REPLACED, "replaced")   \
+	X(PREEMPTED, "preempted") \
+	X(DUPLICATE, "duplicate") \
+	X(DONE, "done")
+
+/* clang-format off */
+typedef enum relmq__event_kind {
+	RELMQ__EVENT_OTHER,
+#define X(constant, name) RELMQ__EVENT_##constant,
+	RELMQ__EVENT_LIST(X)
+#undef X
+} relmq__event_kind;
+/* clang-format on */
+
 typedef struct relmq__trace_event {
 	int64_t at_us;        /* since 1970, by the database's clock */
 	const char *msg_id;   /* for a step that names no message: its entity */
@@ -25,10 +55,11 @@ typedef struct relmq__trace_event {
 	const char *text;
 	const char *saga;    /* the kind of saga whose id is `msg_id`; "": the event is about a message */
 	const char *service; /* that knows the event; NULL: this database */
+	relmq__event_kind kind;
 } relmq__trace_event;
 
-/* Where a message is now. A message has one place for each consumer that knows it. */
-typedef struct relmq__trace_place {
+/* What a message is doing now, in words. It has one state for each consumer that knows it. */
+typedef struct relmq__trace_state {
 	const char *msg_id, *consumer;
 	const char *state; /* one word: see monitoring/README.md#trace-states */
 	const char *text;
@@ -37,13 +68,14 @@ typedef struct relmq__trace_place {
 	const char *service;      /* that knows the place, and where `command` is to be run; NULL: this database */
 	const char *queue;        /* in which the message is parked or waits; NULL or "": not known */
 	const char *duplicate_of; /* in the state "duplicate": the message that came first, or ""; otherwise NULL */
-} relmq__trace_place;
+	relmq__message_state is;  /* what `state` words; UNKNOWN for a saga, and at another service */
+} relmq__trace_state;
 
 typedef struct relmq__trace {
 	relmq__trace_event *events; /* oldest first */
 	size_t event_count;
-	relmq__trace_place *places; /* at least one: the state is "unknown" without a message or saga */
-	size_t place_count;
+	relmq__trace_state *states; /* at least one: the state is "unknown" without a message or saga */
+	size_t state_count;
 	const char **notes; /* sentences about what the trace could not see */
 	size_t note_count;
 	size_t message_count, saga_count, step_count; /* all 0: nothing was found */
@@ -78,7 +110,7 @@ void relmq__trace_begin_line(const relmq__trace_event *e, int width);
 /** Keeps the events in the order of their times. */
 void relmq__trace_add_event(relmq__trace *t, const relmq__trace_event *event);
 /** Names this process's configuration in the commands of a place of this database. */
-void relmq__trace_add_place(relmq__trace *t, const relmq__trace_place *place);
+void relmq__trace_add_state(relmq__trace *t, const relmq__trace_state *state);
 void relmq__trace_add_note(relmq__trace *t, const char *note);
 
 #endif

@@ -42,8 +42,6 @@ static relmq_code begin(relmq__trace_search *s)
 	if (code == RELMQ_OK)
 		code = check_inbox_and_steps(s);
 	if (code == RELMQ_OK)
-		code = relmq__deferred_sql_make(s->db, &s->deferred, s->err);
-	if (code == RELMQ_OK)
 		code = relmq__db_number(s->db, 0, &s->now_us, s->err, "SELECT " RELMQ__TIMESTAMP_US("NOW(6)"));
 	return code == RELMQ_OK ? relmq__db_begin_snapshot(s->db, true, s->err) : code;
 }
@@ -91,9 +89,9 @@ static void add_unknown(relmq__trace *t, relmq__db *db, const relmq__settings *s
 	else
 		text = relmq__trace_format(t, "is in no table: it was never committed%s", other_causes(s));
 
-	const relmq__trace_place place = { relmq__trace_printable(t, what, strlen(what)), "", "unknown",
+	const relmq__trace_state place = { relmq__trace_printable(t, what, strlen(what)), "", "unknown",
 		relmq__trace_format(t, "%s%s", text, forgotten), RELMQ__TRACE_ASK_STATUS, .saga = "" };
-	relmq__trace_add_place(t, &place);
+	relmq__trace_add_state(t, &place);
 	t->in_broker = true;
 }
 

@@ -7,10 +7,10 @@
 #include "program/manual/manual.h"
 #include "settings/keys.h"
 
-typedef struct place { /* what the words before the cursor have settled */
+typedef struct typed_so_far { /* what the words before the cursor have settled */
 	relmq__args args;
 	const char *config; /* or NULL */
-} place;
+} typed_so_far;
 
 /* Prints one completion with the first clause of its help. A word with a control character is left out: it would break
  * the lines, or act on the terminal. */
@@ -55,7 +55,7 @@ static void offer_configured(const char *config, relmq__offer kind)
 
 /* Prints the two head lines of relmq__manual_complete(), then the names of `kind`. `rest` is the end of `word` that a
  * name would replace. */
-static void begin_offers(const place *at, relmq__offer kind, const char *word, const char *rest)
+static void begin_offers(const typed_so_far *at, relmq__offer kind, const char *word, const char *rest)
 {
 	const relmq__manual *m = at->args.program->manual;
 	(void) printf("%s\n%.*s\n", kind == RELMQ__OFFER_FILE ? "files" : "words", (int) (rest - word), word);
@@ -65,7 +65,7 @@ static void begin_offers(const place *at, relmq__offer kind, const char *word, c
 		offer(m->problem(i).name, "");
 }
 
-static void offer_values(const place *at, const relmq__option *o, const char *word, const char *value)
+static void offer_values(const typed_so_far *at, const relmq__option *o, const char *word, const char *value)
 {
 	static const char queue[] = "queue:";
 	const char *choices = o->choices != NULL ? o->choices : "";
@@ -85,7 +85,7 @@ static void offer_values(const place *at, const relmq__option *o, const char *wo
 }
 
 /* Options appear after a dash, and where there is nothing else to offer. */
-static void offer_words(const place *at, const char *word)
+static void offer_words(const typed_so_far *at, const char *word)
 {
 	const relmq__args *a = &at->args;
 	const relmq__command *last = a->last;
@@ -116,7 +116,7 @@ static const relmq__option *joined_option(const relmq__args *a, const char *word
 	return NULL;
 }
 
-static void offer_for(place *at, const char *word)
+static void offer_for(typed_so_far *at, const char *word)
 {
 	const relmq__option *joined = joined_option(&at->args, word);
 	if (relmq__args_has(&at->args, "--config"))
@@ -133,7 +133,7 @@ static void offer_for(place *at, const char *word)
 void relmq__manual_complete(const relmq__program *p, int argc, char **argv)
 {
 	const char *named = getenv("RELMQ_CONFIG");
-	place at = { .config = named != NULL ? named : p->default_config };
+	typed_so_far at = { .config = named != NULL ? named : p->default_config };
 	if (relmq__args_parse(&at.args, p, argc - 1, argv))
 		offer_for(&at, argv[argc - 1]);
 	relmq__args_free(&at.args);

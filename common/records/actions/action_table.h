@@ -13,6 +13,8 @@ typedef enum relmq__action_state {
 	RELMQ__ACTION_CUT_SHORT /* never stored: the row says RUNNING, and its process has gone */
 } relmq__action_state;
 
+#define RELMQ__SQL_ACTION_DONE "2" /* as text, for SQL statements */
+
 /* The SQL conditions for the two kinds of row: an action, and a message that an action has touched. */
 #define RELMQ__SQL_IS_ACTION  "action_id IS NULL"
 #define RELMQ__SQL_IS_TOUCHED "action_id IS NOT NULL"

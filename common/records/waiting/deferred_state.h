@@ -52,5 +52,9 @@ typedef struct relmq__deferred_sql { /* expressions that suit one database's sch
 
 /** One round trip that reads no row. */
 [[nodiscard]] relmq_code relmq__deferred_sql_make(relmq__db *db, relmq__deferred_sql *out, relmq__error *err);
+/** Appends the state of `d` for somebody who waits until the time `due_by`: a row whose key runs by then is WAITING.
+ *  The condition `is_down` says whether the service for which `f` waits counts as down. Needs `f`, and today's
+ *  schema. */
+void relmq__deferred_add_state_by(relmq__buf *sql, const char *due_by, const char *is_down);
 
 #endif

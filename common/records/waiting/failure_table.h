@@ -20,8 +20,11 @@ typedef enum relmq__failure_state {
 /* Values of relmq__failure_state as text, for SQL statements. */
 #define RELMQ__SQL_FAILURE_RETRYING "1"
 #define RELMQ__SQL_FAILURE_PARKED   "2"
+#define RELMQ__SQL_FAILURE_DONE     "3"
+#define RELMQ__SQL_FAILURE_REPLAYED "4"
 #define RELMQ__SQL_FAILURE_DROPPED  "5"
 #define RELMQ__SQL_FAILURE_HELD     "6"
+#define RELMQ__SQL_FAILURE_ANSWERED "7"
 
 /* A consumer's list of parked ids is at most so old when it runs a message. */
 enum { RELMQ__PARKED_IDS_MS = 250 };

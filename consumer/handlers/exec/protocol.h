@@ -65,7 +65,7 @@ int64_t relmq__protocol_watch(const relmq__protocol *protocol, struct pollfd *fd
 /** Appends the delivery as one JSON object, and a newline. */
 void relmq__delivery_json(relmq__buf *out, const relmq_delivery *d);
 /** Whether `id` equals the member "id" of d's object. */
-bool relmq__delivery_json_is(const relmq_delivery *d, const char *id, size_t len);
+bool relmq__delivery_json_is(const relmq_delivery *d, const char *text, size_t len);
 
 /* --- answer.c -------------------------------------------------------------------------------- */
 

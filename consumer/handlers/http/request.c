@@ -284,7 +284,7 @@ static bool build_headers(relmq__http_request *r)
 
 	relmq__bodies *bodies = r->site->calls->bodies;
 	const char *source = r->site->calls->queue->handler.cloudevents_source;
-	bool fetches = source != NULL && source[0] != '\0' && r->delivery->body.place == RELMQ__BODY_IN_FILE;
+	bool fetches = source != NULL && source[0] != '\0' && r->delivery->body.storage == RELMQ__BODY_IN_FILE;
 	if (ok && fetches)
 		ok = relmq__bodies_fetch(bodies, r->delivery, NULL) == RELMQ_OK;
 	if (ok)
@@ -309,7 +309,7 @@ bool relmq__http_request_start(relmq__http_request *r)
 	bool has_headers = build_headers(r); /* may move the body between memory and file */
 	size_t len = r->delivery->msg->body.len;
 	const void *body =
-	    r->delivery->body.place != RELMQ__BODY_IN_FILE ? relmq_delivery_body(r->delivery, &len) : NULL;
+	    r->delivery->body.storage != RELMQ__BODY_IN_FILE ? relmq_delivery_body(r->delivery, &len) : NULL;
 
 	relmq__http_answer_reset(&r->answer);
 	r->text[0] = '\0';

@@ -156,7 +156,7 @@ static bool belongs_to(const flow *f, int i, int alias)
 static void follow_outer_name(flow *f, int i, int alias)
 {
 	relmq__sql_use use = { .is_carrier = true };
-	relmq__sql_place end = { .value = { i, i } };
+	relmq__sql_occurrence end = { .value = { i, i } };
 	int block = block_of(f, i), outer = block_of(f, alias);
 
 	for (size_t n = 0; block != outer && at(f, block).parent > 0 && n < RELMQ__SQL_PROBES_MAX;) {
@@ -195,7 +195,7 @@ static void follow_star(flow *f, int star, int name)
 		follow_column(f, group, name);
 	} else {
 		relmq__sql_use use = { .is_carrier = true };
-		relmq__sql_place end = { .value = { is(f, star - 1, ".") ? star - 2 : star, star } };
+		relmq__sql_occurrence end = { .value = { is(f, star - 1, ".") ? star - 2 : star, star } };
 		f->failed = !relmq__sql_use_find(&f->tokens, &end, &use) || f->failed;
 		keep_if_matched(f, &use, (span){ f->origin, f->origin });
 	}
@@ -298,7 +298,7 @@ static void follow_call(flow *f, int open, int argument)
 static void follow(flow *f, span value, bool is_carrier)
 {
 	relmq__sql_use use = { .is_carrier = is_carrier };
-	relmq__sql_place end = { .value = value };
+	relmq__sql_occurrence end = { .value = value };
 	f->failed = !relmq__sql_use_find(&f->tokens, &end, &use) || f->failed;
 
 	int left = end.value.first - 1, right = end.value.last + 1, open = at(f, end.value.first).parent;

@@ -5,9 +5,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/instant.h"
 #include "base/minmax.h"
 #include "base/utf8.h"
-#include "consumer/handlers/sql/instant.h"
 #include "json/text.h"
 
 constexpr int64_t DAY_US = 86'400'000'000;
@@ -147,7 +147,7 @@ static const char *from_epoch(datum *v, int digits)
 	relmq__instant t = { .places = places < RELMQ__INSTANT_PLACES ? (int) places : RELMQ__INSTANT_PLACES,
 		.has_zone = true };
 	for (long i = 0; i < whole && t.us < INT64_MAX / 20; i++) /* a count that hits the bound is past 9999 */
-		t.us = t.us * 10 + (i < d.count ? d.digits[i] - '0' : 0);
+		t.us = t.us * 10 + (relmq__decimal_digit(&d, i) - '0');
 	t.us = d.negative ? -t.us : t.us;
 
 	return write_instant(v, &t);
@@ -255,7 +255,10 @@ static const char *to_member(datum *v, const char *members)
 
 const char *relmq__sql_cast(relmq__sql_datum *v, relmq__sql_cast_kind cast)
 {
-	switch (v->kind != RELMQ__VALUE_NULL ? cast : RELMQ__CAST_NONE) {
+	if (v->kind == RELMQ__VALUE_NULL)
+		cast = RELMQ__CAST_NONE;
+
+	switch (cast) {
 	case RELMQ__CAST_NONE:
 		break;
 	case RELMQ__CAST_TEXT:

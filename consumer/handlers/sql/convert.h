@@ -6,8 +6,8 @@
 #ifndef RELMQ_CONSUMER_HANDLERS_SQL_CONVERT_H
 #define RELMQ_CONSUMER_HANDLERS_SQL_CONVERT_H
 
+#include "base/instant.h"
 #include "consumer/handlers/sql/decimal.h"
-#include "consumer/handlers/sql/instant.h"
 #include "consumer/handlers/sql/use.h"
 
 typedef enum relmq__sql_value_kind {

@@ -136,34 +136,75 @@ static void add_variable(relmq__buf *clear, const char *name, size_t len)
 		relmq__buf_addf(clear, "%s%s", clear->len == 0 ? "SET" : ",", entry);
 }
 
+static bool is_user_variable(relmq__sql_token t)
+{
+	return t.kind == RELMQ__SQL_WORD && t.at[0] == '@' && t.at[1] != '@';
+}
+
+/* The token at `at`, or behind the blanks there. A user variable is one token, also if its name has quotes or dots. */
+static relmq__sql_token next_item(const char *at, const char *end)
+{
+	relmq__sql_token t = relmq__sql_next(at, end);
+	while (t.kind == RELMQ__SQL_BLANK)
+		t = relmq__sql_next(t.at + t.len, end);
+	if (!is_user_variable(t))
+		return t;
+
+	if (t.len == 1)
+		t.len += relmq__sql_next(t.at + 1, end).len;
+	while (relmq__sql_is(relmq__sql_next(t.at + t.len, end), '.'))
+		t.len += 1 + relmq__sql_next(t.at + t.len + 1, end).len;
+	return t;
+}
+
+/* Whether an item of SET or GET DIAGNOSTICS may begin behind `t`, which may be the number in "CONDITION 1". */
+static bool precedes_item(relmq__sql_token t)
+{
+	bool is_number = *t.at >= '1' && *t.at <= '9';
+	return relmq__sql_is_word(t, "SET") || relmq__sql_is_word(t, "DIAGNOSTICS") || relmq__sql_is(t, ',') ||
+	    is_number;
+}
+
+/* Adds the variables among the targets of an INTO, which begin with `t`. */
+static void add_targets(relmq__buf *clear, relmq__sql_token t, const char *end)
+{
+	while (t.kind == RELMQ__SQL_WORD) {
+		if (is_user_variable(t))
+			add_variable(clear, t.at, t.len);
+
+		t = next_item(t.at + t.len, end);
+		if (!relmq__sql_is(t, ','))
+			return;
+		t = next_item(t.at + t.len, end);
+	}
+}
+
 /* A variable may be assigned by SET, GET DIAGNOSTICS or ":=", in the list after INTO, or as an argument of a CALL. */
 void relmq__sql_add_assigned(relmq__buf *clear, const char *sql)
 {
 	const char *end = sql + strlen(sql);
-	bool in_call = false, in_list = false, in_set = false, begins_item = false;
-	for (relmq__sql_token t = relmq__sql_next(sql, end), next; t.kind != RELMQ__SQL_END; t = next) {
-		bool is_variable = t.kind == RELMQ__SQL_WORD && t.at[0] == '@' && t.at[1] != '@';
+	bool in_call = false, in_set = false; /* each lasts to the end of its statement */
+	relmq__sql_token before = { RELMQ__SQL_BLANK, " ", 1 };
 
-		if (is_variable && t.len == 1) /* a name in quotes */
-			t.len += relmq__sql_next(t.at + 1, end).len;
-		for (next = relmq__sql_next(t.at + t.len, end); is_variable && relmq__sql_is(next, '.');
-		     next = relmq__sql_next(t.at + t.len, end))
-			t.len += 1 + relmq__sql_next(next.at + 1, end).len;
-		while (next.kind == RELMQ__SQL_BLANK)
-			next = relmq__sql_next(next.at + next.len, end);
+	for (relmq__sql_token t = next_item(sql, end); t.kind != RELMQ__SQL_END;) {
+		relmq__sql_token next = next_item(t.at + t.len, end);
 
-		if (is_variable &&
-		    (in_call || in_list || (begins_item && *next.at == '=') || strncmp(next.at, ":=", 2) == 0))
-			add_variable(clear, t.at, t.len);
+		if (relmq__sql_is(t, ';')) {
+			in_call = in_set = false;
+		} else if (relmq__sql_is_word(t, "CALL")) {
+			in_call = true;
+		} else if (relmq__sql_is_word(t, "SET") || relmq__sql_is_word(t, "DIAGNOSTICS")) {
+			in_set = true;
+		} else if (relmq__sql_is_word(t, "INTO")) {
+			add_targets(clear, next, end);
+		} else if (is_user_variable(t)) {
+			bool is_item = in_set && precedes_item(before) && relmq__sql_is(next, '=');
+			if (in_call || is_item || strncmp(next.at, ":=", 2) == 0)
+				add_variable(clear, t.at, t.len);
+		}
 
-		in_list = relmq__sql_is_word(t, "INTO") ||
-		    (in_list && (t.kind == RELMQ__SQL_WORD || *t.at == ',') && (*next.at == ',' || *t.at == ','));
-		in_call = relmq__sql_is_word(t, "CALL") || (in_call && *t.at != ';');
-		in_set =
-		    relmq__sql_is_word(t, "SET") || relmq__sql_is_word(t, "DIAGNOSTICS") || (in_set && *t.at != ';');
-		begins_item = in_set &&
-		    (relmq__sql_is_word(t, "SET") || relmq__sql_is_word(t, "DIAGNOSTICS") ||
-		        strchr(",123456789", *t.at) != NULL);
+		before = t;
+		t = next;
 	}
 }
 

@@ -446,9 +446,12 @@ static relmq_code cut(relmq__sql_template *t, const char *end, relmq__error *err
 
 static relmq_code parse(relmq__sql_template *t, const char *sql, bool repeats, relmq__error *err)
 {
-	const char *end = NULL;
 	*t = (relmq__sql_template){ .sql = strdup(sql), .repeats = repeats, .reads_json = repeats };
-	relmq_code code = t->sql != NULL ? find_end(t->sql, &end, err) : relmq__fail_nomem(err);
+	if (t->sql == NULL)
+		return relmq__fail_nomem(err);
+
+	const char *end = t->sql;
+	relmq_code code = find_end(t->sql, &end, err);
 	if (code == RELMQ_OK)
 		code = cut(t, end, err);
 	if (code != RELMQ_OK)

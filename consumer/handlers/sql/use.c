@@ -20,7 +20,7 @@ typedef struct search {
 	relmq__sql_use *use;
 	span value;         /* the parameter, or the expression that passes its value on */
 	int element;        /* the parameter's index if `value` is a row such as (a, b); else -1 */
-	int list, position; /* as in relmq__sql_place */
+	int list, position; /* as in relmq__sql_occurrence */
 	bool failed;
 } search;
 
@@ -401,12 +401,12 @@ static bool look_around(search *s)
 
 /* --- the uses of a statement ------------------------------------------------------------------ */
 
-bool relmq__sql_use_find(const relmq__sql_tokens *tokens, relmq__sql_place *place, relmq__sql_use *use)
+bool relmq__sql_use_find(const relmq__sql_tokens *tokens, relmq__sql_occurrence *occurrence, relmq__sql_use *use)
 {
-	search s = { .tokens = tokens, .use = use, .value = place->value, .element = -1 };
+	search s = { .tokens = tokens, .use = use, .value = occurrence->value, .element = -1 };
 	for (int steps = 0; steps < tokens->count && look_around(&s);) /* a wrong statement must not loop */
 		steps++;
-	*place = (relmq__sql_place){ s.value, s.list, s.position };
+	*occurrence = (relmq__sql_occurrence){ s.value, s.list, s.position };
 	return !s.failed;
 }
 
@@ -430,7 +430,7 @@ relmq__sql_use *relmq__sql_uses_find(const relmq__sql_template *t)
 			continue;
 		while (i <= tokens.count && tokens.nodes[i].token.at != t->parts[part].text)
 			i++;
-		failed = !relmq__sql_use_find(&tokens, &(relmq__sql_place){ .value = { i, i } }, &uses[part]);
+		failed = !relmq__sql_use_find(&tokens, &(relmq__sql_occurrence){ .value = { i, i } }, &uses[part]);
 		uses[part].is_converted = is_inside_convert_tz(&tokens, i);
 	}
 

@@ -41,13 +41,14 @@ typedef struct relmq__sql_use {
 	const char *from, *to; /* where the carrier stands in the statement's text */
 } relmq__sql_use;
 
-typedef struct relmq__sql_place {
+typedef struct relmq__sql_occurrence {
 	relmq__sql_span value;
 	int list, position; /* if `value` is an item of SELECT or VALUES: that keyword's token, and the item's index */
-} relmq__sql_place;
+} relmq__sql_occurrence;
 
-/** Finds the use of place->value, and widens that span over brackets, COALESCE and the like. False: out of memory. */
-bool relmq__sql_use_find(const relmq__sql_tokens *tokens, relmq__sql_place *place, relmq__sql_use *use);
+/** Finds the use of occurrence->value, and widens that span over brackets, COALESCE and the like. False: out of
+ *  memory. */
+bool relmq__sql_use_find(const relmq__sql_tokens *tokens, relmq__sql_occurrence *occurrence, relmq__sql_use *use);
 void relmq__sql_use_clear(relmq__sql_use *use);
 /** A SELECT that reveals the type of column `name` in the query block at `verb`. `qualifier` may be 0. NULL: no
  *  memory. */

@@ -46,7 +46,7 @@ static int64_t send_page(bench *b, amqp_connection_state_t state)
 {
 	static const char page[] = "SELECT id, msg_id, business_key, routing_key, payload FROM"
 	                           " message_outbox WHERE status = 0 ORDER BY id LIMIT " PAGE;
-	relmq_error err;
+	relmq__error err;
 	MYSQL_RES *res;
 	int64_t n = 0;
 	if (relmq__db_askf(&b->db, &res, &err, "%s", page) != RELMQ_OK)

@@ -13,7 +13,7 @@
 
 enum { LOCK_WAIT_S = 10 };
 
-static void must(relmq_code code, const relmq_error *err)
+static void must(relmq_code code, const relmq__error *err)
 {
 	if (code != RELMQ_OK)
 		bench_die("%s", err->text);
@@ -29,7 +29,7 @@ static void replace(char **at, const char *value)
 
 static void read_settings(bench *b)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__mysql_settings *m = &b->settings.mysql;
 	relmq__rabbitmq_settings *r = &b->settings.rabbitmq;
 	must(relmq__settings_default(&b->settings, &err), &err);
@@ -48,7 +48,7 @@ static void read_settings(bench *b)
 
 void bench_sql(bench *b, const char *fmt, ...)
 {
-	relmq_error err;
+	relmq__error err;
 	char *sql = NULL;
 	va_list args;
 	va_start(args, fmt);
@@ -62,7 +62,7 @@ void bench_sql(bench *b, const char *fmt, ...)
 
 int64_t bench_number(bench *b, const char *sql)
 {
-	relmq_error err;
+	relmq__error err;
 	int64_t value = 0;
 	must(relmq__db_number(&b->db, 0, &value, &err, "%s", sql), &err);
 	return value;
@@ -70,7 +70,7 @@ int64_t bench_number(bench *b, const char *sql)
 
 int64_t bench_status(bench *b, const char *name)
 {
-	relmq_error err;
+	relmq__error err;
 	MYSQL_RES *res;
 	char sql[128];
 	(void) snprintf(sql, sizeof(sql), "SHOW GLOBAL STATUS LIKE '%s'", name);
@@ -85,7 +85,7 @@ int64_t bench_status(bench *b, const char *name)
 
 static void make_database(bench *b)
 {
-	relmq_error err;
+	relmq__error err;
 	int from, to;
 	b->admin = b->settings.mysql;
 	b->admin.user = (char *) (uintptr_t) bench_variable("RELMQ_MYSQL_ADMIN_USER");
@@ -113,14 +113,14 @@ void bench_empty_tables(bench *b)
 
 void bench_connect(bench *b, relmq__conn *conn, const char *name)
 {
-	relmq_error err;
+	relmq__error err;
 	memset(conn, 0, sizeof(*conn));
 	must(relmq__conn_open(conn, &b->settings.rabbitmq, name, &err), &err);
 }
 
 void bench_fresh_queue(bench *b, bool by_dlx)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__conn mq;
 	amqp_table_entry_t type = { .key = amqp_cstring_bytes("x-queue-type") };
 	type.value.kind = AMQP_FIELD_KIND_UTF8;
@@ -136,7 +136,7 @@ void bench_fresh_queue(bench *b, bool by_dlx)
 
 uint32_t bench_queue_depth(bench *b)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__conn mq;
 	relmq__queue_info info = { 0 };
 	bench_connect(b, &mq, "bench");

@@ -42,7 +42,7 @@ static void add_row(const bench *b, relmq__buf *sql, uint64_t n, bool hot_key)
 
 void bench_fill(bench *b, int64_t rows, bool hot_key)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__buf sql = { 0 };
 	for (int64_t n = 0; n < rows;) {
 		relmq__buf_reset(&sql);

@@ -13,7 +13,7 @@ typedef struct bench_listener listener;
 
 static void declare_queue(bench *b, const char *queue)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__conn mq;
 	amqp_table_entry_t type = { .key = amqp_cstring_bytes("x-queue-type"),
 		.value = { .kind = AMQP_FIELD_KIND_UTF8, .value.bytes = amqp_cstring_bytes("quorum") } };

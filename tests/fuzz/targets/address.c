@@ -25,7 +25,7 @@ static bool is_untouched(const void *before, const void *now, size_t size)
 /* Finds a part that is not terminated, or is longer than AMQP allows. */
 static void check_broker(const char *uri, relmq__rabbitmq_settings *r)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	const relmq__rabbitmq_settings before = *r;
 	if (relmq__uri_rabbitmq(uri, r, &err) != RELMQ_OK)
 		FUZZ_CHECK(is_untouched(&before, r, sizeof(before)), "refused: %s", err.text);
@@ -36,7 +36,7 @@ static void check_broker(const char *uri, relmq__rabbitmq_settings *r)
 
 static void check_database(const char *uri, relmq__mysql_settings *m)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	const relmq__mysql_settings before = *m;
 	if (relmq__uri_mysql(uri, m, &err) != RELMQ_OK)
 		FUZZ_CHECK(is_untouched(&before, m, sizeof(before)), "refused: %s", err.text);
@@ -48,7 +48,7 @@ static void check_variable(const char *name, const char *text)
 {
 	relmq__settings s;
 	relmq__sources from;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	FUZZ_CHECK(setenv(name, text, 1) == 0, "setenv");
 	if (relmq__variables_load(&s, NULL, &from, &err) == RELMQ_OK) {
 		bool is_url = strcmp(name, "RELMQ_MYSQL_URL") == 0;
@@ -93,7 +93,7 @@ static void check_duration(const char *text)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	relmq__settings s;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	fuzz_input in = fuzz_begin(data, size);
 	relmq__buf text = fuzz_next(&in);
 	FUZZ_CHECK(relmq__settings_default(&s, &err) == RELMQ_OK, "%s", err.text);

@@ -120,7 +120,7 @@ static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 
 static void publish_all(relmq__sender *s, sent *items)
 {
-	relmq_error err;
+	relmq__error err;
 	for (int i = 0; i < ITEMS; i++) {
 		sent *one = &items[i];
 		(void) snprintf(one->id, sizeof(one->id), "%d", i);
@@ -134,7 +134,7 @@ static void publish_all(relmq__sender *s, sent *items)
 
 static void publish(const uint8_t *data, size_t size, bool raw)
 {
-	relmq_error err;
+	relmq__error err;
 	sent items[ITEMS] = { 0 };
 	relmq__sender s = { .max_count = ITEMS,
 		.max_bytes = SIZE_MAX,
@@ -171,7 +171,7 @@ static void on_deliver(void *arg, relmq__msg *msg, amqp_bytes_t consumer_tag, ui
 static void consume(const uint8_t *data, size_t size, bool raw)
 {
 	static const relmq__events events = { .deliver = on_deliver };
-	relmq_error err;
+	relmq__error err;
 	relmq__conn c = { 0 };
 	relmq__dispatcher d;
 	relmq__dispatcher_init(&d, &c, &events, NULL);

@@ -144,7 +144,7 @@ static void check_summary(const relmq__msg *m)
 static void check_identity(relmq_delivery *d, const char *from)
 {
 	relmq__source id;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	FUZZ_CHECK(relmq__identity_parse(&id, from, &err) == RELMQ_OK, "%s", err.text);
 	d->msg->props._flags &= ~(amqp_flags_t) AMQP_BASIC_MESSAGE_ID_FLAG;
 	d->reason[0] = '\0';

@@ -47,7 +47,7 @@ static void check_row(const relmq__row *row, const relmq_msg *m)
 
 static void send(const relmq_msg *m)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__buf headers = { 0 }, properties = { 0 };
 	relmq__row *row = relmq__row_new();
 	FUZZ_CHECK(relmq__outbox_headers(&headers, m, &err) == RELMQ_OK &&
@@ -75,7 +75,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	relmq__buf parts[PARTS];
 	relmq_header headers[HEADERS];
 	relmq_msg given = RELMQ_MSG_INIT, m;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	fuzz_input in = fuzz_begin(data, size);
 	const char **const texts[TEXTS] = { &given.routing_key, &given.exchange, &given.business_key, &given.type,
 		&given.content_type, &given.message_id, &given.correlation_id, &given.reply_to, &given.app_id };

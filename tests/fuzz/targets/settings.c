@@ -28,7 +28,7 @@ static relmq__buf show(const relmq__settings *s)
 static void check_shown(const relmq__settings *s)
 {
 	relmq__settings again;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__buf first = show(s);
 	relmq_code code = relmq__settings_parse(&again, first.data, &err);
 	FUZZ_CHECK(code == RELMQ_OK, "%s, in what was shown:\n%s", err.text, first.data);
@@ -42,7 +42,7 @@ static void check_shown(const relmq__settings *s)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	relmq__settings s;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	fuzz_input in = fuzz_begin(data, size);
 	relmq__buf text = fuzz_next(&in);
 	if (relmq__settings_parse(&s, text.data, &err) == RELMQ_OK)

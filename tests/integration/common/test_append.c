@@ -13,7 +13,7 @@ static env e;
 static relmq__appender appender;
 static relmq__append_item items[MOST];
 static size_t count;
-static relmq_error err;
+static relmq__error err;
 
 static void start(void)
 {

@@ -67,7 +67,7 @@ static void mq_hosts(const char *first, const char *second)
 	env_hosts(&e.settings.rabbitmq.hosts, &e.settings.rabbitmq.host_count, first, second);
 }
 
-static relmq_code try_db(relmq_error *err)
+static relmq_code try_db(relmq__error *err)
 {
 	relmq__db db = { 0 };
 	relmq_code code = relmq__db_open(&db, &e.settings.mysql, LOCK_WAIT_S, err);
@@ -75,7 +75,7 @@ static relmq_code try_db(relmq_error *err)
 	return code;
 }
 
-static relmq_code try_mq(relmq_error *err)
+static relmq_code try_mq(relmq__error *err)
 {
 	relmq__conn conn = { 0 };
 	relmq_code code = relmq__conn_open(&conn, &e.settings.rabbitmq, "test", err);
@@ -187,7 +187,7 @@ Test(connections, a_database_that_turned_read_only_is_left_and_nothing_is_lost)
  * write on a read-only server. */
 static bool is_exempt(const relmq__mysql_settings *account, bool *writes)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__db db = { 0 };
 	cr_assert_eq(relmq__db_open(&db, account, LOCK_WAIT_S, &err), RELMQ_OK, "%s", err.text);
 	bool exempt = db.writable.exempt;
@@ -248,7 +248,7 @@ Test(connections, a_session_says_when_to_leave_its_server)
 		{ "SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = 1290", true },
 	};
 	relmq__db db = { 0 };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	char first[64], second[64];
 	(void) snprintf(second, sizeof(second), "localhost:%lld", (long long) e.settings.mysql.port);
 	db_hosts(address(first, e.settings.mysql.port), second);
@@ -349,7 +349,7 @@ static void use_file(const char *path)
 Test(connections, a_password_with_every_special_character)
 {
 	char uri[256], path[320];
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	make_accounts(e.name);
 	set_user(e.name);
 	/* in a file */
@@ -389,7 +389,7 @@ Test(connections, a_password_with_every_special_character)
 
 /* --- vhosts ----------------------------------------------------------------------------------- */
 
-static relmq_code try_uri(const char *path, relmq_error *err)
+static relmq_code try_uri(const char *path, relmq__error *err)
 {
 	char uri[1024];
 	(void) snprintf(uri, sizeof(uri), "amqp://%s:%s@127.0.0.1:%lld%s", e.settings.rabbitmq.user,
@@ -400,7 +400,7 @@ static relmq_code try_uri(const char *path, relmq_error *err)
 
 Test(connections, vhosts_with_slashes)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	char vhost[96], text[256];
 	static const char *const root[] = { "", "/", "/%2F" };
 	for (size_t i = 0; i < 3; i++)
@@ -446,7 +446,7 @@ static bool has_ipv6(void)
 
 Test(connections, ipv6)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	char uri[256], at[2][64];
 	if (!has_ipv6())
 		cr_skip_test("there is no ::1 here");
@@ -480,7 +480,7 @@ Test(connections, frame_max)
 {
 	static const int64_t sizes[] = { 8192, 131072, 1048576 };
 	for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		e.settings.rabbitmq.frame_max = sizes[i];
 		cr_expect_eq(try_mq(&err), RELMQ_OK, "%lld: %s", (long long) sizes[i], err.text);
 	}

@@ -23,7 +23,7 @@ static void note(bool fixed, const char *line)
 	(void) snprintf(noted, sizeof(noted), "%s", line);
 }
 
-static relmq_code migrate_on(relmq__db *session, relmq_error *error)
+static relmq_code migrate_on(relmq__db *session, relmq__error *error)
 {
 	relmq__migrated done;
 	noted[0] = '\0';

@@ -60,7 +60,7 @@ Test(migrate, runs_once_and_then_has_nothing_to_do, QUICK)
 typedef struct caller {
 	pthread_t thread;
 	relmq_code code;
-	relmq_error err;
+	relmq__error err;
 	int from, to;
 } caller;
 

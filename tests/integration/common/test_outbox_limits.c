@@ -54,8 +54,8 @@ Test(limits, a_delay_beyond_the_last_timestamp_is_refused)
 	m.delay_ms = INT64_C(2) * 86400 * 1000;
 	add(&m, NULL);
 	m.delay_ms *= 2;
-	cr_expect_eq(relmq_outbox_add(outbox, &m, NULL, &err), until_2106 ? RELMQ_OK : RELMQ_EINVAL);
-	cr_expect(until_2106 || strstr(err.text, "2038-01-19") != NULL, "%s", err.text);
+	cr_expect_eq(relmq_outbox_add(outbox, &m, NULL, &api_err), until_2106 ? RELMQ_OK : RELMQ_EINVAL);
+	cr_expect(until_2106 || strstr(api_err.text, "2038-01-19") != NULL, "%s", api_err.text);
 	app_run("COMMIT");
 	cr_expect_eq(rows(), 1 + until_2106);
 	cr_expect_eq(
@@ -93,15 +93,15 @@ Test(limits, a_table_name_cannot_carry_sql)
 		"t1234567890123456789012345678901234567890123456789012345678901234" };
 	relmq_outbox *other = NULL;
 	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
-		cr_expect_eq(relmq_outbox_open(&other, app, bad[i], &err), RELMQ_EINVAL, "%s", bad[i]);
+		cr_expect_eq(relmq_outbox_open(&other, app, bad[i], &api_err), RELMQ_EINVAL, "%s", bad[i]);
 		cr_expect_null(other);
 	}
 	char name[128];
 	relmq_msg m = message("x");
 	(void) snprintf(name, sizeof(name), "%s.message_outbox", database);
-	cr_assert_eq(relmq_outbox_open(&other, app, name, &err), RELMQ_OK, "%s", err.text);
+	cr_assert_eq(relmq_outbox_open(&other, app, name, &api_err), RELMQ_OK, "%s", api_err.text);
 	app_run("START TRANSACTION");
-	cr_expect_eq(relmq_outbox_add(other, &m, NULL, &err), RELMQ_OK, "%s", err.text);
+	cr_expect_eq(relmq_outbox_add(other, &m, NULL, &api_err), RELMQ_OK, "%s", api_err.text);
 	app_run("COMMIT");
 	relmq_outbox_close(other);
 	cr_expect_eq(rows(), 1);

@@ -55,7 +55,7 @@ static void use_a_slot(void)
 	mysql_close(app);
 	app = mysql_init(&slot);
 	app_connect();
-	cr_assert_eq(relmq_outbox_open(&outbox, app, NULL, &err), RELMQ_OK);
+	cr_assert_eq(relmq_outbox_open(&outbox, app, NULL, &api_err), RELMQ_OK);
 }
 
 /* Commits two messages, one through each of the writer's statements. */
@@ -92,16 +92,16 @@ Test(pool, a_transaction_that_the_pool_has_ended_is_not_open)
 	relmq_inbox *inbox;
 	relmq_msg m = message("x");
 	use_a_slot();
-	cr_assert_eq(relmq_inbox_open(&inbox, app, "requests", &err), RELMQ_OK);
+	cr_assert_eq(relmq_inbox_open(&inbox, app, "requests", &api_err), RELMQ_OK);
 	for (int i = 0; i < 2 * RENEWALS; i++) {
 		const char *begin = i < RENEWALS ? "START TRANSACTION" : "SET autocommit = 0";
 		app_run(begin), app_refused("SELECT no_such_column"), renewals[i % RENEWALS]();
-		cr_expect_eq(relmq_outbox_add(outbox, &m, NULL, &err), RELMQ_ENOTX, "%d: %s", i, err.text);
+		cr_expect_eq(relmq_outbox_add(outbox, &m, NULL, &api_err), RELMQ_ENOTX, "%d: %s", i, api_err.text);
 		app_run(begin), renewals[i % RENEWALS]();
-		cr_expect_eq(relmq_inbox_claim(inbox, "id", 2, &err), RELMQ_ENOTX, "%d: %s", i, err.text);
+		cr_expect_eq(relmq_inbox_claim(inbox, "id", 2, &api_err), RELMQ_ENOTX, "%d: %s", i, api_err.text);
 		app_run(begin), renewals[i % RENEWALS]();
-		cr_expect_eq(
-		    relmq_step_on(app, "own", "entity", "step", succeed, NULL, &err), RELMQ_OK, "%d: %s", i, err.text);
+		cr_expect_eq(relmq_step_on(app, "own", "entity", "step", succeed, NULL, &api_err), RELMQ_OK, "%d: %s",
+		    i, api_err.text);
 	}
 	relmq_inbox_close(inbox);
 	cr_expect_eq(rows() + number("SELECT COUNT(*) FROM message_inbox"), 0);
@@ -136,7 +136,7 @@ Test(pool, a_database_without_an_outbox_takes_no_message)
 	run_for_other("USE", "");
 
 	app_run("START TRANSACTION");
-	cr_expect_eq(relmq_outbox_add(outbox, &m, NULL, &err), RELMQ_EDB);
+	cr_expect_eq(relmq_outbox_add(outbox, &m, NULL, &api_err), RELMQ_EDB);
 	app_run("COMMIT");
 	cr_expect_eq(rows(), 2);
 

@@ -99,12 +99,12 @@ Test(writer, a_rolled_back_message_is_no_row)
 Test(writer, without_a_transaction_nothing_is_written)
 {
 	relmq_msg m = message("x");
-	cr_expect_eq(relmq_outbox_add(outbox, &m, NULL, &err), RELMQ_ENOTX);
+	cr_expect_eq(relmq_outbox_add(outbox, &m, NULL, &api_err), RELMQ_ENOTX);
 	cr_expect_eq(rows(), 0);
 	app_run("START TRANSACTION");
 	add(&m, NULL);
 	app_run("COMMIT");
-	cr_expect_eq(relmq_outbox_add(outbox, &m, NULL, &err), RELMQ_ENOTX, "after COMMIT");
+	cr_expect_eq(relmq_outbox_add(outbox, &m, NULL, &api_err), RELMQ_ENOTX, "after COMMIT");
 	cr_expect_eq(rows(), 1);
 }
 
@@ -265,10 +265,10 @@ static void kill_app(void)
 
 static void expect_transaction_lost(const relmq_msg *m)
 {
-	cr_expect_eq(relmq_outbox_add(outbox, m, NULL, &err), RELMQ_EDB);
-	cr_expect_eq(err.flags, RELMQ_F_TX_LOST | RELMQ_F_RETRY, "%s", err.text);
-	cr_expect_eq(err.origin, RELMQ_FROM_MYSQL);
-	cr_expect_neq(err.native, 0);
+	cr_expect_eq(relmq_outbox_add(outbox, m, NULL, &api_err), RELMQ_EDB);
+	cr_expect_eq(api_err.flags, RELMQ_F_TX_LOST | RELMQ_F_RETRY, "%s", api_err.text);
+	cr_expect_eq(api_err.origin, RELMQ_FROM_MYSQL);
+	cr_expect_neq(api_err.native, 0);
 	cr_expect_eq(number("SELECT COUNT(*) FROM business"), 0);
 	cr_expect_eq(rows(), 0);
 }
@@ -287,7 +287,7 @@ Test(writer, a_killed_connection_loses_the_whole_transaction)
 		mysql_close(app);
 		app = mysql_init(NULL);
 		app_connect();
-		cr_assert_eq(relmq_outbox_open(&outbox, app, NULL, &err), RELMQ_OK);
+		cr_assert_eq(relmq_outbox_open(&outbox, app, NULL, &api_err), RELMQ_OK);
 	}
 	app_run("START TRANSACTION");
 	app_run("INSERT INTO business VALUES (1)");
@@ -323,7 +323,7 @@ Test(writer, a_silent_reconnect_does_not_record_a_message_of_its_own)
 static void *take_row_1(void *arg)
 {
 	(void) arg;
-	relmq_error failure = RELMQ_ERROR_INIT;
+	relmq__error failure = {};
 	relmq_code code = relmq__db_runf(&db, NULL, &failure, "UPDATE rows_ SET n = 1 WHERE id = 1");
 	return code == RELMQ_OK ? NULL : &db;
 }
@@ -366,9 +366,9 @@ Test(writer, after_a_deadlock_a_message_is_no_transaction_of_its_own, QUICK)
 {
 	relmq_msg m = message("x");
 	lose_a_deadlock();
-	cr_expect_eq(relmq_outbox_add(outbox, &m, NULL, &err), RELMQ_EDB);
-	cr_expect_eq(err.native, 1213);
-	cr_expect_eq(err.flags, RELMQ_F_TX_LOST | RELMQ_F_RETRY);
+	cr_expect_eq(relmq_outbox_add(outbox, &m, NULL, &api_err), RELMQ_EDB);
+	cr_expect_eq(api_err.native, 1213);
+	cr_expect_eq(api_err.flags, RELMQ_F_TX_LOST | RELMQ_F_RETRY);
 	cr_expect_eq(rows(), 0);
 	app_run("ROLLBACK");
 	app_run("START TRANSACTION");
@@ -385,7 +385,7 @@ Test(writer, a_harmless_error_before_it_does_not_matter, QUICK)
 	add(&m, NULL);
 	app_run("COMMIT");
 	app_refused("SELECT no_such_column");
-	cr_expect_eq(relmq_outbox_add(outbox, &m, NULL, &err), RELMQ_ENOTX);
+	cr_expect_eq(relmq_outbox_add(outbox, &m, NULL, &api_err), RELMQ_ENOTX);
 	cr_expect_eq(rows(), 1);
 }
 
@@ -402,8 +402,8 @@ static void expect_nothing_after_a_forgotten_deadlock(const char *autocommit)
 	lose_a_deadlock();
 	(void) mysql_stmt_close(stmt);
 	for (int i = 0; i < 2; i++) {
-		cr_expect_eq(relmq_outbox_add(outbox, &m, NULL, &err), RELMQ_EDB, "%s", err.text);
-		cr_expect(err.native == 1213 && err.flags == (RELMQ_F_TX_LOST | RELMQ_F_RETRY));
+		cr_expect_eq(relmq_outbox_add(outbox, &m, NULL, &api_err), RELMQ_EDB, "%s", api_err.text);
+		cr_expect(api_err.native == 1213 && api_err.flags == (RELMQ_F_TX_LOST | RELMQ_F_RETRY));
 	}
 	app_run("COMMIT");
 	cr_expect_eq(rows(), 0);
@@ -423,12 +423,12 @@ Test(writer, a_refusal_of_the_server_keeps_its_number)
 {
 	relmq_outbox *other = NULL;
 	relmq_msg m = message("x");
-	cr_assert_eq(relmq_outbox_open(&other, app, "no_such_table", &err), RELMQ_OK);
+	cr_assert_eq(relmq_outbox_open(&other, app, "no_such_table", &api_err), RELMQ_OK);
 	app_run("START TRANSACTION");
-	cr_expect_eq(relmq_outbox_add(other, &m, NULL, &err), RELMQ_EDB);
-	cr_expect_eq(err.native, 1146);
-	cr_expect_eq(err.flags, RELMQ_F_TX_LOST);
-	cr_expect_str_eq(err.sqlstate, "42S02");
+	cr_expect_eq(relmq_outbox_add(other, &m, NULL, &api_err), RELMQ_EDB);
+	cr_expect_eq(api_err.native, 1146);
+	cr_expect_eq(api_err.flags, RELMQ_F_TX_LOST);
+	cr_expect_str_eq(api_err.sqlstate, "42S02");
 	cr_expect_eq(relmq_outbox_add(other, &m, NULL, NULL), RELMQ_EDB);
 	relmq_outbox_close(other);
 	relmq_outbox_close(NULL);

@@ -17,7 +17,7 @@ enum { LOCK_WAIT_S = 5, MIB = 1 << 20 };
 
 static env e;
 
-static relmq_code try_db(relmq_error *err)
+static relmq_code try_db(relmq__error *err)
 {
 	relmq__db db = { 0 };
 	relmq_code code = relmq__db_open(&db, &e.settings.mysql, LOCK_WAIT_S, err);
@@ -25,7 +25,7 @@ static relmq_code try_db(relmq_error *err)
 	return code;
 }
 
-static relmq_code try_mq(relmq_error *err)
+static relmq_code try_mq(relmq__error *err)
 {
 	relmq__conn conn = { 0 };
 	relmq_code code = relmq__conn_open(&conn, &e.settings.rabbitmq, "test", err);
@@ -61,7 +61,7 @@ static bool show_certificate(const char *file)
 	relmq__settings plain = e.settings;
 	plain.mysql.tls.enabled = false;
 	relmq__db db = { 0 };
-	relmq_error err;
+	relmq__error err;
 	plain.mysql.user = getenv("RELMQ_MYSQL_ADMIN_USER");
 	plain.mysql.password = getenv("RELMQ_MYSQL_ADMIN_PASSWORD");
 	cr_assert_eq(relmq__db_open(&db, &plain.mysql, LOCK_WAIT_S, &err), RELMQ_OK, "%s", err.text);
@@ -92,7 +92,7 @@ TestSuite(tls, .init = start, .fini = stop, .timeout = 120);
 
 static void expect_mq_refused(const char *what, const char *reason)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	cr_expect_eq(try_mq(&err), RELMQ_EBROKER, "%s: the broker was believed", what);
 	cr_expect_not_null(strstr(err.text, "TLS refused: "), "%s: %s", what, err.text);
 	cr_expect_not_null(strstr(err.text, reason), "%s: %s", what, err.text);
@@ -100,7 +100,7 @@ static void expect_mq_refused(const char *what, const char *reason)
 
 static void expect_db_refused(const char *what, const char *reason)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	cr_expect_eq(try_db(&err), RELMQ_EDB, "%s: the database was believed", what);
 	cr_expect_eq(err.native, 2026, "%s: %s", what, err.text);
 	cr_expect_not_null(strstr(err.text, reason), "%s: %s", what, err.text);
@@ -114,7 +114,7 @@ static void expect_refused(const char *what, const char *mq_reason, const char *
 
 static void expect_accepted(const char *what)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	cr_expect_eq(try_mq(&err), RELMQ_OK, "%s: %s", what, err.text);
 	cr_expect_eq(try_db(&err), RELMQ_OK, "%s: %s", what, err.text);
 }
@@ -165,7 +165,7 @@ Test(tls, the_programs_own_certificate, QUICK)
 		set(&both[i]->key_file, in_tls_folder("client.key"));
 	}
 	expect_accepted("with a certificate");
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	for (int i = 0; i < 2; i++)
 		set(&both[i]->key_file, in_tls_folder("server.key"));
 	cr_expect_eq(try_mq(&err), RELMQ_EBROKER);
@@ -207,7 +207,7 @@ static void expect_nothing_said(gate *g)
 Test(tls, a_broker_without_tls_is_told_nothing, QUICK)
 {
 	gate g;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	gate_start(&g, strtoll(getenv("RELMQ_AMQP_PORT"), NULL, 10));
 	gate_set(&g, true);
 	e.settings.rabbitmq.port = g.port;
@@ -226,7 +226,7 @@ Test(tls, a_broker_without_tls_is_told_nothing, QUICK)
 Test(tls, a_database_that_seems_to_have_no_tls_is_told_nothing, QUICK)
 {
 	gate g;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	gate_start(&g, e.settings.mysql.port);
 	gate_set(&g, true);
 	gate_misbehave(&g, GATE_STRIP_TLS);
@@ -254,7 +254,7 @@ Test(tls, a_database_that_seems_to_have_no_tls_is_told_nothing, QUICK)
 Test(tls, a_handshake_that_never_ends_is_bounded)
 {
 	gate mq, db;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	gate_start(&mq, e.settings.rabbitmq.port);
 	gate_start(&db, e.settings.mysql.port);
 	gate_set(&mq, true);
@@ -286,7 +286,7 @@ Test(tls, a_handshake_that_never_ends_is_bounded)
 Test(tls, a_handshake_that_nobody_asked_for_is_bounded)
 {
 	gate db;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	gate_start(&db, e.settings.mysql.port);
 	gate_set(&db, true);
 	gate_misbehave(&db, GATE_DEAF);
@@ -301,7 +301,7 @@ Test(tls, a_handshake_that_nobody_asked_for_is_bounded)
 
 /* The peer stops reading during a large send. The watchdog ends the send, with or without TLS. A write to the closed
  * socket must not kill the process, although SIGPIPE is not ignored here. */
-static int publish_until_it_fails(relmq__conn *c, relmq_error *err)
+static int publish_until_it_fails(relmq__conn *c, relmq__error *err)
 {
 	static char body[MIB];
 	amqp_bytes_t bytes = { sizeof(body), body };
@@ -321,7 +321,7 @@ static int publish_until_it_fails(relmq__conn *c, relmq_error *err)
 Test(tls, a_peer_that_stands_still_ends_a_send)
 {
 	gate g;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__conn conn = { 0 };
 	gate_start(&g, e.settings.rabbitmq.port);
 	gate_set(&g, true);
@@ -348,7 +348,7 @@ Test(tls, a_peer_that_stands_still_ends_a_send)
 Test(tls, a_database_that_hangs_up_or_stands_still_ends_a_statement)
 {
 	gate g;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__db db = { 0 };
 	gate_start(&g, e.settings.mysql.port);
 	gate_set(&g, true);
@@ -388,7 +388,7 @@ static void leave_an_error(void)
 Test(tls, a_stale_error_does_not_end_a_session, QUICK)
 {
 	relmq__db db = { 0 };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	leave_an_error();
 	cr_assert_eq(relmq__db_open(&db, &e.settings.mysql, LOCK_WAIT_S, &err), RELMQ_OK, "%s", err.text);
 	leave_an_error();
@@ -399,7 +399,7 @@ Test(tls, a_stale_error_does_not_end_a_session, QUICK)
 Test(tls, a_stale_error_of_a_handler_does_not_reach_the_next, QUICK)
 {
 	relmq__db db = { 0 };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	cr_assert_eq(relmq__db_open(&db, &e.settings.mysql, LOCK_WAIT_S, &err), RELMQ_OK, "%s", err.text);
 	leave_an_error();
 	cr_expect(relmq__multi_query_take_back(&db));
@@ -410,7 +410,7 @@ Test(tls, a_stale_error_of_a_handler_does_not_reach_the_next, QUICK)
 Test(tls, a_stale_error_does_not_end_the_applications_transaction, QUICK)
 {
 	relmq__db db = { 0 };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	cr_assert_eq(relmq__db_open(&db, &e.settings.mysql, LOCK_WAIT_S, &err), RELMQ_OK, "%s", err.text);
 	cr_assert_eq(mysql_query(db.mysql, "START TRANSACTION"), 0);
 	leave_an_error();

@@ -26,7 +26,7 @@ static gate proxy;
 static relmq__mysql_settings far;
 static relmq__db db; /* through the proxy */
 static relmq__buf sql;
-static relmq_error err;
+static relmq__error err;
 static relmq_delivery *made[MOST], *ds[MOST];
 static size_t made_count, count;
 
@@ -398,7 +398,7 @@ static relmq_code emit(void)
 {
 	relmq_outbox *writer;
 	relmq_code code = RELMQ_OK;
-	OK(relmq_outbox_open(&writer, db.mysql, NULL, &err));
+	OK(relmq__outbox_open(&writer, db.mysql, NULL, &err));
 	OK(relmq__db_begin(&db, &err));
 	atomic_store(&proxy.trips, 0);
 	for (size_t i = 0; i < count && code == RELMQ_OK; i++)

@@ -12,7 +12,7 @@
 
 enum { PREFETCH = 8 };
 
-static relmq_error err;
+static relmq__error err;
 
 static void fail_writes(const relmq__conn *conn)
 {

@@ -23,7 +23,7 @@ TestSuite(consumer, .fini = close_env, .timeout = 120);
 
 static void declare_classic(const char *queue)
 {
-	relmq_error err;
+	relmq__error err;
 	amqp_table_entry_t type = { .key = amqp_cstring_bytes("x-queue-type") };
 	type.value.kind = AMQP_FIELD_KIND_UTF8;
 	type.value.value.bytes = amqp_cstring_bytes("classic");

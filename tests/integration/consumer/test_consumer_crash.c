@@ -283,7 +283,7 @@ Test(consumer_crash, message_that_kills_its_process, QUICK)
 
 Test(consumer_crash, message_that_kills_its_process_on_a_classic_queue)
 {
-	relmq_error err;
+	relmq__error err;
 	setup s = mortal;
 	s.undeclared = true;
 	consumer_open(&e, &s);

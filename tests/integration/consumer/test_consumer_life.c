@@ -183,7 +183,7 @@ Test(life, messages_behind_locked_lists_do_not_fill_the_memory)
 {
 	enum { COUNT = 150, MIB = 1 << 20 };
 	relmq__db person;
-	relmq_error err;
+	relmq__error err;
 	consumer_open(&e,
 	    &(setup){ .consumer = "\"workers\":1,\"prefetch\":200,\"memory\":8388608",
 	        .queue = "\"on_retry\":\"hold_key\"" });

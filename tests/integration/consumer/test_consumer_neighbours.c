@@ -236,7 +236,7 @@ Test(neighbours, one_that_cannot_be_laid_aside)
 	enum { COUNT = 50 };
 	static const char held[] = "SELECT COUNT(*) FROM message_deferred WHERE attempts = 1";
 	relmq__db person;
-	relmq_error err;
+	relmq__error err;
 	consumer_open(
 	    &e, &(setup){ .tiers = "\"1h\"", .consumer = "\"workers\":1", .queue = "\"on_retry\":\"hold_key\"" });
 	put(&e, e.queue, &(note){ .id = "first", .key = "m", .order = "retry" }, 1);

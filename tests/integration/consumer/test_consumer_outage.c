@@ -87,7 +87,7 @@ Test(consumer_outage, servers_are_killed)
 
 static void kill_sessions(void)
 {
-	relmq_error err;
+	relmq__error err;
 	char *ids = env_text(&e,
 	    "SELECT GROUP_CONCAT(id SEPARATOR ' ') FROM information_schema.processlist"
 	    " WHERE db = '%s' AND id <> CONNECTION_ID()",

@@ -41,7 +41,7 @@ TestSuite(reports, .init = begin, .fini = end, .timeout = 120);
 /* Reads into `seen`. Every reading also checks that no total has fallen. */
 static const relmq__queue_report *report(void)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__reports all;
 	relmq__report_counts before = seen.sum.total;
 	cr_assert_eq(relmq__reports_read(&e.db, &all, &err), RELMQ_OK, "%s", err.text);
@@ -191,7 +191,7 @@ Test(reports, only_the_sums_of_unused_queues_are_deleted, QUICK)
 
 Test(reports, a_table_that_goes_missing_is_an_outage_and_costs_no_count, QUICK)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__reports all;
 	open_door(&e.settings.mysql.port, "");
 	first = consumer_start(&e, NULL);

@@ -16,7 +16,7 @@ static relmq__deferred_keys deferred = { .db = &db, .lease_ms = 60000 };
 static struct relmq__key_batch_list taken = TAILQ_HEAD_INITIALIZER(taken), locked = TAILQ_HEAD_INITIALIZER(locked);
 static relmq__next_due due = { .consumer = "q" };
 static relmq__take_kind kind;
-static relmq_error err;
+static relmq__error err;
 
 static void begin(void)
 {

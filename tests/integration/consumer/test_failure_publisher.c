@@ -174,7 +174,7 @@ Test(failure_publisher, an_unsendable_message_stays_unacked_while_the_table_is_n
 Test(failure_publisher, at_the_limit_of_sessions_an_unsendable_message_waits_and_asks_for_one, QUICK)
 {
 	char sql[160];
-	relmq_error err;
+	relmq__error err;
 	relmq__db only = { 0 };
 	relmq__mysql_settings limited = worker_settings.mysql;
 	relmq__session_pool sessions = { .mysql = &limited };

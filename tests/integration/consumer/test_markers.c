@@ -15,7 +15,7 @@ static void open_partition(void)
 {
 	static relmq__receiver_env parts;
 	static relmq__queue_deliveries of_queue;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 
 	worker_open(C_HANDLER, "");
 	worker_settings.consumer.renew_after_ms = 0;

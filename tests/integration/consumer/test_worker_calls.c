@@ -15,7 +15,7 @@ TestSuite(worker_calls, .fini = end, .timeout = 120);
 
 static void run_in(relmq__db *db, const char *sql)
 {
-	relmq_error err;
+	relmq__error err;
 	cr_assert_eq(relmq__db_runf(db, NULL, &err, "%s", sql), RELMQ_OK, "%s", err.text);
 }
 
@@ -150,7 +150,7 @@ static void do_nothing(void *arg)
 
 Test(worker_calls, a_copy_waits_while_its_message_is_in_a_call, QUICK)
 {
-	relmq_error err;
+	relmq__error err;
 	worker_open(EXTERNAL_HANDLER, "");
 	relmq_delivery *ds[] = { give("a1", ""), give("a1", "") };
 	relmq__worker_take_new(&worker);
@@ -181,7 +181,7 @@ static void lose_body_in_call(void)
 
 Test(worker_calls, a_body_that_is_lost_during_its_call_gets_no_row, QUICK)
 {
-	relmq_error err;
+	relmq__error err;
 	worker_open(EXTERNAL_HANDLER, "");
 	during_call = lose_body_in_call;
 	in_call = give("a1", large("retry"));

@@ -172,7 +172,7 @@ Test(worker_errors, a_coordinator_that_cannot_read_its_saga_does_not_ack_an_answ
 	static const relmq__saga_settings kind = { name, own_queue, none, none, 600000, 600000, 0, &step, 1 };
 	static const char *const failed[] = { RELMQ__SAGA_H_ANSWER, RELMQ__SAGA_ANSWER_FAILED, NULL };
 	static const char *const saga_headers[] = { RELMQ__SAGA_H_ID, RELMQ__SAGA_H_NAME, RELMQ__SAGA_H_STEP };
-	relmq_error err;
+	relmq__error err;
 	worker_open(C_HANDLER, "");
 	relmq__handler_close(queue.handler);
 	cr_assert_eq(relmq__handler_saga_open(&queue.handler, &kind, &err), RELMQ_OK);
@@ -225,7 +225,7 @@ Test(worker_errors, a_step_that_commits_is_done_if_a_rival_has_marked_it_since)
 /* More than one statement takes, so the first rows are written while later ones are still gathered. */
 static void emit_much(void)
 {
-	relmq_error err;
+	relmq__error err;
 	json_t *list = json_array();
 	for (int i = 0; i < 50; i++)
 		cr_assert_eq(

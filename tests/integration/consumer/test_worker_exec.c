@@ -26,7 +26,7 @@ static void begin(void)
 	static const relmq__consumer_queue settings = {
 		.handler = { .command = command, .command_count = 3, .directory = directory }
 	};
-	relmq_error err;
+	relmq__error err;
 	worker_open(EXTERNAL_HANDLER, "");
 	worker_settings.consumer.queues[0].handler_timeout_ms = TIMEOUT_MS;
 	(void) snprintf(directory, sizeof(directory), "%s/program", e.dir);
@@ -111,7 +111,7 @@ Test(worker_exec, a_message_too_large_for_a_line_fails_alone)
 
 static relmq_delivery *call(const char *id, const char *body)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq_delivery *d = give(id, body);
 	queue.breaker.concurrency = CONCURRENCY;
 	atomic_store(&queue.breaker.allowed, CONCURRENCY);

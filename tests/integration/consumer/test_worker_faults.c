@@ -232,7 +232,7 @@ static void forget_batches(struct relmq__key_batch_list *list)
 
 static void reopen(relmq__db *db)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__db_close(db);
 	cr_assert_eq(relmq__db_open(db, &worker_settings.mysql, 1, &err), RELMQ_OK, "%s", err.text);
 }
@@ -243,7 +243,7 @@ static bool run_list(relmq__deferred_keys *lists)
 {
 	static const relmq__take bounds = { 3, 1, 3, RELMQ__TAKE_NEW };
 	struct relmq__key_batch_list taken = TAILQ_HEAD_INITIALIZER(taken), locked = TAILQ_HEAD_INITIALIZER(locked);
-	relmq_error err;
+	relmq__error err;
 	if (relmq__deferred_keys_take(lists, &(relmq__next_due){ .consumer = "q" }, &bounds, &taken, &err) !=
 	    RELMQ_OK) {
 		forget_batches(&taken);

@@ -74,7 +74,7 @@ Test(dlx, declare_against_another_work_queue, QUICK)
 
 Test(dlx, declare_against_another_parking_queue)
 {
-	relmq_error err;
+	relmq__error err;
 	consumer_open(&e, &(setup){ .undeclared = true });
 	cr_assert_eq(relmq__queue_declare(&e.mq, parked(&e), amqp_empty_table, &err), RELMQ_OK, "%s", err.text);
 	declare_refuses(parked(&e)); /* it is a classic queue */

@@ -254,7 +254,7 @@ Test(dlx_list, show_tells_where_it_came_from)
 static void let_the_broker_park(const char *id)
 {
 	uint64_t tag = 0;
-	relmq_error err;
+	relmq__error err;
 	amqp_table_entry_t args[3] = { text_header("x-queue-type", "quorum"), text_header("x-dead-letter-exchange", ""),
 		text_header("x-dead-letter-routing-key", parked(&e)) };
 	env_declare(&e, parked(&e), NULL);

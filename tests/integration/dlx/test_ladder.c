@@ -60,7 +60,7 @@ static void ctl(const char *format, ...)
 /* Plays a consumer that takes all messages and dies. */
 static void lose(void)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__conn conn = { 0 };
 	int64_t there = env_ready(&e, e.queue) + env_ready(&e, parked(&e));
 	cr_assert_eq(relmq__conn_open(&conn, &e.settings.rabbitmq, "test", &err), RELMQ_OK, "%s", err.text);
@@ -250,7 +250,7 @@ Test(ladder, the_parking_queue_outlives_a_policy_that_deletes_queues)
 
 static void declare_classic(const char *queue)
 {
-	relmq_error err;
+	relmq__error err;
 	cr_assert_eq(relmq__queue_declare(&e.mq, queue, amqp_empty_table, &err), RELMQ_OK, "%s", err.text);
 }
 

@@ -12,7 +12,7 @@
 enum { SHORT_SEND_TIMEOUT_MS = 2000 * RELMQ_TEST_SLOWER };
 
 static env e;
-static relmq_error err;
+static relmq__error err;
 static relmq__parking session;
 static enum { WRITES_WORK, WRITES_FAIL, WRITES_HANG } writes;
 

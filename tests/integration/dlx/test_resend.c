@@ -56,7 +56,7 @@ TestSuite(resend_rabbitmq, .init = start_with_rabbitmq, .fini = stop, .timeout =
 
 static void replay(int count)
 {
-	relmq_error err;
+	relmq__error err;
 	for (int i = 0; i < count; i++) {
 		relmq__msg *m = relmq__msg_new();
 		cr_assert(m != NULL && relmq__msg_set_body(m, "{}", 2));

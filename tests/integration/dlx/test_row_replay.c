@@ -11,7 +11,7 @@ static env e;
 static relmq__parked_table table;
 static relmq__row_replay replay;
 static volatile sig_atomic_t stopped;
-static relmq_error err;
+static relmq__error err;
 
 static void start(void)
 {

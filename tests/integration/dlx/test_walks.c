@@ -12,7 +12,7 @@
 #include "support/env/testenv.h"
 
 static env e;
-static relmq_error err;
+static relmq__error err;
 static relmq__walk walk;
 static char parked[128];
 
@@ -45,12 +45,12 @@ TestSuite(walks, .init = start, .fini = stop, .timeout = 60);
 
 static int revivals_left;
 
-static relmq_code revive(void *arg, relmq_error *why)
+static relmq_code revive(void *arg, relmq__error *why)
 {
 	(void) arg;
 	if (revivals_left-- > 0)
 		return RELMQ_OK;
-	*why = (relmq_error){ .code = RELMQ_EDB };
+	*why = (relmq__error){ .code = RELMQ_EDB };
 	return why->code;
 }
 

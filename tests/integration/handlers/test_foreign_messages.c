@@ -23,7 +23,7 @@ TestSuite(foreign, .fini = close_env, .timeout = 120);
 
 Test(foreign, a_classic_queue_gets_retries_and_parking_under_one_random_id, QUICK)
 {
-	relmq_error err;
+	relmq__error err;
 	char seen[80];
 	consumer_open(&e,
 	    &(setup){ .ladder = FOREIGN,

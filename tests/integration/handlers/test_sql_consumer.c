@@ -188,7 +188,7 @@ Test(sql_consumer, orders_beyond_the_stock_are_parked_at_once, QUICK)
 static char *example(const char *name)
 {
 	char path[300];
-	relmq_error err;
+	relmq__error err;
 	relmq__buf text = { 0 };
 	(void) snprintf(path, sizeof(path), "%s/examples/sql/%s", RELMQ_SOURCE_DIR, name);
 	cr_assert_eq(relmq__config_file_text(path, 1 << 20, &text, &err), RELMQ_OK, "%s", err.text);

@@ -84,7 +84,7 @@ Test(policies, another_policy_hides_relmqs, GATE)
 /* A message over the limit is parked by the broker itself. */
 static void parked_by_the_broker(void)
 {
-	relmq_error err;
+	relmq__error err;
 	put(&e, e.queue, &(note){ .id = "a", .key = "k" }, 1);
 	for (int i = 0; i <= 50; i++) { /* each consumer dies with the message */
 		relmq__conn conn = { 0 };
@@ -120,7 +120,7 @@ static void reject(const char *queue, int count)
 	static const relmq__events events = { .deliver = on_delivery };
 	relmq__conn conn = { 0 };
 	relmq__dispatcher d;
-	relmq_error err;
+	relmq__error err;
 	cr_assert_eq(relmq__conn_open(&conn, &e.settings.rabbitmq, "test", &err), RELMQ_OK, "%s", err.text);
 	relmq__dispatcher_init(&d, &conn, &events, &conn);
 	cr_assert_not_null(amqp_basic_consume(

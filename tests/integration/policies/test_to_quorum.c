@@ -95,7 +95,7 @@ typedef struct writer {
 static void *write_rows(void *arg)
 {
 	writer *w = arg;
-	relmq_error err;
+	relmq__error err;
 	for (int n = 0; !w->stop && w->failed == RELMQ_OK; n++, pause_ms(2)) {
 		/* every tenth by an exchange, to which the queue is bound */
 		bool bound = n % 10 == 0;

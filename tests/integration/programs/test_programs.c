@@ -238,7 +238,7 @@ Test(programs, status_reports_old_rows)
 Test(programs, status_counts_no_longer_than_a_moment)
 {
 	relmq__db other;
-	relmq_error err;
+	relmq__error err;
 	char *said;
 	char *json[] = { (char *) "status", (char *) "--json", NULL };
 	env_session(&e, &other);

@@ -6,7 +6,7 @@
 
 static env e;
 static relmq__lease lease;
-static relmq_error err;
+static relmq__error err;
 
 static void start(void)
 {

@@ -130,7 +130,7 @@ Test(publisher, a_scheduled_row_waits_for_its_time)
 
 static void run(relmq__db *db, const char *fmt, const char *arg)
 {
-	relmq_error err;
+	relmq__error err;
 	cr_assert_eq(relmq__db_runf(db, NULL, &err, fmt, arg), RELMQ_OK, "%s: %s", fmt, err.text);
 }
 
@@ -189,7 +189,7 @@ Test(publisher, nor_where_the_server_lets_sessions_read_uncommitted_rows)
 
 static int64_t kill_sessions_of_relay(void)
 {
-	relmq_error err;
+	relmq__error err;
 	int64_t killed = 0;
 	int64_t id;
 	while ((id = env_number(&e,

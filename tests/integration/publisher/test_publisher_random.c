@@ -242,7 +242,7 @@ static void invent_row(int n)
 static void write_batch(void)
 {
 	relmq__buf sql = { 0 };
-	relmq_error err;
+	relmq__error err;
 	size_t end = m.written + ROWS / BATCHES;
 	relmq__buf_adds(&sql,
 	    "INSERT INTO message_outbox"
@@ -291,7 +291,7 @@ static void check_table(bool keep_sent)
 
 static relmq__relay relay;
 static relmq__settings settings;
-static relmq_error relay_error;
+static relmq__error relay_error;
 
 static void *relay_main(void *arg)
 {
@@ -343,7 +343,7 @@ static void await_end(void)
 
 static void begin(unsigned seed, unsigned steps, bool keep_sent, bool pipelined)
 {
-	relmq_error err;
+	relmq__error err;
 	memset(&m, 0, sizeof(m));
 	memset(&f, 0, sizeof(f));
 	memset(&relay, 0, sizeof(relay));

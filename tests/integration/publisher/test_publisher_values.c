@@ -15,7 +15,8 @@
 
 enum { FRAME_BODY = 131064 }; /* bytes of a body in one frame of 128 KiB */
 
-static relmq_error err;
+static relmq__error err;
+static relmq_error api_err; /* for calls of the public API */
 
 RELAY_SUITE(values, 60, SHORT_LEASE);
 
@@ -28,9 +29,9 @@ static void run(relmq__db *db, const char *sql)
 static void write_message(relmq__db *db, const relmq_msg *m)
 {
 	relmq_outbox *ob = NULL;
-	cr_assert_eq(relmq_outbox_open(&ob, db->mysql, NULL, &err), RELMQ_OK, "%s", err.text);
+	cr_assert_eq(relmq_outbox_open(&ob, db->mysql, NULL, &api_err), RELMQ_OK, "%s", api_err.text);
 	run(db, "START TRANSACTION");
-	cr_assert_eq(relmq_outbox_add(ob, m, NULL, &err), RELMQ_OK, "%s", err.text);
+	cr_assert_eq(relmq_outbox_add(ob, m, NULL, &api_err), RELMQ_OK, "%s", api_err.text);
 	run(db, "COMMIT");
 	relmq_outbox_close(ob);
 }
@@ -237,11 +238,11 @@ Test(values, a_body_that_the_server_does_not_take)
 	admin_sql(&e, "SET GLOBAL max_allowed_packet = 4194304");
 	env_session(&e, &db);
 	admin_sql(&e, "SET GLOBAL max_allowed_packet = DEFAULT");
-	cr_assert_eq(relmq_outbox_open(&ob, db.mysql, NULL, &err), RELMQ_OK, "%s", err.text);
+	cr_assert_eq(relmq_outbox_open(&ob, db.mysql, NULL, &api_err), RELMQ_OK, "%s", api_err.text);
 	run(&db, "START TRANSACTION");
-	cr_expect_eq(relmq_outbox_add(ob, &m, NULL, &err), RELMQ_ETOOBIG, "%s", err.text);
+	cr_expect_eq(relmq_outbox_add(ob, &m, NULL, &api_err), RELMQ_ETOOBIG, "%s", api_err.text);
 	m.body_len = MOST / 2;
-	cr_expect_eq(relmq_outbox_add(ob, &m, NULL, &err), RELMQ_OK, "%s", err.text);
+	cr_expect_eq(relmq_outbox_add(ob, &m, NULL, &api_err), RELMQ_OK, "%s", api_err.text);
 	run(&db, "COMMIT");
 	relmq_outbox_close(ob);
 	relmq__db_close(&db);
@@ -285,12 +286,12 @@ Test(values, a_delay_is_right_when_the_clocks_change)
 	env_session(&e, &db);
 	run(&db, "SET time_zone = 'relmq/spring'");
 	drop_time_zone();
-	cr_assert_eq(relmq_outbox_open(&ob, db.mysql, NULL, &err), RELMQ_OK, "%s", err.text);
+	cr_assert_eq(relmq_outbox_open(&ob, db.mysql, NULL, &api_err), RELMQ_OK, "%s", api_err.text);
 	run(&db, "START TRANSACTION");
 	for (size_t i = 0; i < 2 * sizeof(times) / sizeof(times[0]); i++) {
 		cr_assert_eq(relmq__db_runf(&db, NULL, &err, "SET timestamp = %d", times[i / 2]), RELMQ_OK);
 		m.delay_ms = i % 2 == 0 ? 0 : 120001;
-		cr_assert_eq(relmq_outbox_add(ob, &m, NULL, &err), RELMQ_OK, "%s", err.text);
+		cr_assert_eq(relmq_outbox_add(ob, &m, NULL, &api_err), RELMQ_OK, "%s", api_err.text);
 	}
 	run(&db, "COMMIT");
 	relmq_outbox_close(ob);

@@ -179,7 +179,7 @@ static void write_letter(letter *l, const char *queue, const note *n)
 
 static void send_all(env *e, letter *letters, size_t count)
 {
-	relmq_error err;
+	relmq__error err;
 	post p = { 0 };
 	p.sender.max_count = 500;
 	p.sender.max_bytes = 8 << 20;

@@ -27,7 +27,7 @@ void (*during_call)(void);
 bool attach_fails;
 
 static relmq__worker_env parts;
-static relmq_error err;
+static relmq__error err;
 static relmq_delivery *given[MOST];
 static bool is_back[MOST];
 static size_t given_count;
@@ -101,7 +101,7 @@ static relmq_verdict in_transaction(relmq_delivery *d, MYSQL *tx, void *arg)
 	return verdict;
 }
 
-static relmq_code attach(relmq__handler *h, relmq__calls *c, void **own, relmq_error *why)
+static relmq_code attach(relmq__handler *h, relmq__calls *c, void **own, relmq__error *why)
 {
 	(void) h;
 	*own = attach_fails ? NULL : c;

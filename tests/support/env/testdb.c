@@ -10,7 +10,8 @@
 relmq__mysql_settings settings;
 char database[64];
 relmq__db db;
-relmq_error err;
+relmq__error err;
+relmq_error api_err;
 
 static char *variable(const char *name, char *otherwise)
 {

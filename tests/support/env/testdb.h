@@ -11,7 +11,8 @@ enum { LOCK_WAIT_S = 5 };
 extern relmq__mysql_settings settings; /* for further sessions */
 extern char database[64];
 extern relmq__db db;
-extern relmq_error err;
+extern relmq__error err;
+extern relmq_error api_err; /* for calls of the public API */
 
 /** May be a TestSuite's .init and .fini. */
 void create_database(void);

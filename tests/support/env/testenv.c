@@ -55,7 +55,7 @@ static void replace(char **at, const char *value)
 
 static void read_settings(env *e)
 {
-	relmq_error err;
+	relmq__error err;
 	cr_assert_eq(relmq__settings_default(&e->settings, &err), RELMQ_OK, "%s", err.text);
 
 	relmq__mysql_settings *m = &e->settings.mysql;
@@ -101,7 +101,7 @@ void env_hosts(char ***hosts, size_t *count, const char *first, const char *seco
 
 static void make_database(env *e)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__db admin = { 0 };
 	replace(&e->settings.mysql.database, "");
 	cr_assert_eq(relmq__db_open(&admin, &e->settings.mysql, LOCK_WAIT_S, &err), RELMQ_OK, "%s", err.text);
@@ -122,7 +122,7 @@ static void check_broker_version(env *e)
 void env_open(env *e)
 {
 	static int count;
-	relmq_error err;
+	relmq__error err;
 	int from, to;
 	memset(e, 0, sizeof(*e));
 	/* The name needs more than the process id: queues stay until the stack is wiped, and ids are reused within
@@ -145,7 +145,7 @@ void env_open(env *e)
 
 void env_close(env *e)
 {
-	relmq_error err;
+	relmq__error err;
 	env_alarm(false);
 	relmq_code code = relmq__db_runf(&e->db, NULL, &err, "DROP DATABASE %s", e->name);
 	cr_expect_eq(code, RELMQ_OK, "%s", err.text);
@@ -205,7 +205,7 @@ void env_config(env *e, const char *sections, ...)
 
 void env_session(env *e, relmq__db *db)
 {
-	relmq_error err;
+	relmq__error err;
 	memset(db, 0, sizeof(*db));
 	cr_assert_eq(relmq__db_open(db, &e->settings.mysql, LOCK_WAIT_S, &err), RELMQ_OK, "%s", err.text);
 	cr_assert_eq(relmq__db_runf(db, NULL, &err, "SET SESSION wait_timeout = 3600"), RELMQ_OK, "%s",
@@ -227,7 +227,7 @@ static char *format(const char *fmt, va_list args)
 
 void env_sql(env *e, const char *fmt, ...)
 {
-	relmq_error err;
+	relmq__error err;
 	va_list args;
 	va_start(args, fmt);
 	char *sql = format(fmt, args);
@@ -238,7 +238,7 @@ void env_sql(env *e, const char *fmt, ...)
 
 int64_t env_number(env *e, const char *fmt, ...)
 {
-	relmq_error err;
+	relmq__error err;
 	int64_t value = 0;
 	va_list args;
 	va_start(args, fmt);
@@ -251,7 +251,7 @@ int64_t env_number(env *e, const char *fmt, ...)
 
 char *env_text(env *e, const char *fmt, ...)
 {
-	relmq_error err;
+	relmq__error err;
 	MYSQL_RES *res;
 	va_list args;
 	va_start(args, fmt);
@@ -272,7 +272,7 @@ char *env_text(env *e, const char *fmt, ...)
  * an answer: after a memory alarm, RabbitMQ 3.10 declares no quorum queue until it has written out its log. */
 void env_reopen_mq(env *e)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__rabbitmq_settings *r = &e->settings.rabbitmq;
 	int64_t heartbeat_ms = r->heartbeat_ms, connect_timeout_ms = r->connect_timeout_ms;
 	relmq__conn_close(&e->mq, false);
@@ -299,7 +299,7 @@ static amqp_field_value_t text_value(const char *text)
 
 void env_declare(env *e, const char *queue, const queue_args *args)
 {
-	relmq_error err;
+	relmq__error err;
 	amqp_table_entry_t entries[4];
 	amqp_field_value_t yes = { .kind = AMQP_FIELD_KIND_BOOLEAN };
 	amqp_field_value_t length = { .kind = AMQP_FIELD_KIND_I64 };
@@ -319,7 +319,7 @@ void env_declare(env *e, const char *queue, const queue_args *args)
 /* False: the queue's leader may have been too slow, for which the broker reports 0 messages and 0 consumers. */
 static bool leader_counts(relmq__conn *mq, const char *queue, int64_t *ready)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__queue_info info;
 	int64_t asked_ms = now_ms();
 	relmq_code code = relmq__queue_inspect(mq, queue, &info, &err);
@@ -361,7 +361,7 @@ static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 
 void env_publish(env *e, const char *queue, const char *id, const char *key, const void *body, size_t len)
 {
-	relmq_error err;
+	relmq__error err;
 	single one = { 0 };
 	amqp_basic_properties_t props = { 0 };
 	amqp_table_entry_t header = { amqp_cstring_bytes("x-relmq-key"), text_value(key != NULL ? key : "") };
@@ -403,7 +403,7 @@ static amqp_frame_t await_frame(env *e, uint8_t type)
 
 relmq__msg *env_get_unacked(env *e, const char *queue, uint64_t *tag)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__conn_begin(&e->mq);
 	amqp_rpc_reply_t reply = amqp_basic_get(e->mq.state, RELMQ__CHANNEL, amqp_cstring_bytes(queue), 0);
 	relmq__conn_end(&e->mq);

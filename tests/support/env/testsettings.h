@@ -15,7 +15,7 @@ static inline void no_environment(void)
 	(void) unsetenv("RELMQ_RABBITMQ_PASSWORD");
 }
 
-static inline relmq_code load(const char *json, relmq__settings *s, relmq_error *err)
+static inline relmq_code load(const char *json, relmq__settings *s, relmq__error *err)
 {
 	return relmq__settings_load(s, scratch_text("relmq.json", json), err);
 }

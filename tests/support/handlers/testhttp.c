@@ -59,7 +59,7 @@ relmq_delivery *message(const char *id, const void *body, size_t len)
 
 static void open_to(const char *path, int64_t port)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	(void) snprintf(url, sizeof(url), "http://127.0.0.1:%lld%s", (long long) port, path);
 	queue.handler.url = url;
 	queue.handler_timeout_ms = PATIENT_MS;

@@ -15,7 +15,7 @@ enum { FILL_ROWS = 1000, TAKE_MS = 60000, NUMBER_MAX = 1000000 };
 
 void outbox_fill(env *e, const char *routing_key, int first, int count, int keys)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__buf sql = { 0 };
 	for (int at = first; at < first + count; at += FILL_ROWS) {
 		relmq__buf_reset(&sql);
@@ -78,7 +78,7 @@ int64_t relay_confirmed(const proc *p)
 
 void admin_sql(env *e, const char *sql)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__db db;
 	relmq__mysql_settings admin = e->settings.mysql;
 	admin.host_count = 0; /* host and port are the server itself */
@@ -114,7 +114,7 @@ static void on_delivery(void *arg, relmq__msg *msg, amqp_bytes_t consumer_tag, u
 void queue_take(env *e, const char *queue, arrived *got)
 {
 	static const relmq__events events = { .deliver = on_delivery };
-	relmq_error err;
+	relmq__error err;
 	relmq__conn conn = { 0 };
 	relmq__dispatcher d;
 	cr_assert_eq(relmq__conn_open(&conn, &e->settings.rabbitmq, "test take", &err), RELMQ_OK, "%s", err.text);

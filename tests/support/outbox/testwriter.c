@@ -29,7 +29,7 @@ void writer_open(void)
 	app = mysql_init(NULL);
 	(void) mysql_options(app, MYSQL_OPT_PROTOCOL, &tcp);
 	app_connect();
-	cr_assert_eq(relmq_outbox_open(&outbox, app, NULL, &err), RELMQ_OK, "%s", err.text);
+	cr_assert_eq(relmq_outbox_open(&outbox, app, NULL, &api_err), RELMQ_OK, "%s", api_err.text);
 }
 
 void writer_close(void)
@@ -83,13 +83,13 @@ relmq_msg message(const char *body)
 
 void add(const relmq_msg *m, char id[RELMQ_ID_SIZE])
 {
-	cr_assert_eq(relmq_outbox_add(outbox, m, id, &err), RELMQ_OK, "%s", err.text);
+	cr_assert_eq(relmq_outbox_add(outbox, m, id, &api_err), RELMQ_OK, "%s", api_err.text);
 }
 
 void expect_refused(const relmq_msg *m, relmq_code code)
 {
-	relmq_code got = relmq_outbox_add(outbox, m, NULL, &err);
-	cr_expect_eq(got, code, "%s, not %s: %s", relmq_code_name(got), relmq_code_name(code), err.text);
-	cr_expect_eq(err.code, code);
-	cr_expect_eq(err.flags & RELMQ_F_TX_LOST, 0);
+	relmq_code got = relmq_outbox_add(outbox, m, NULL, &api_err);
+	cr_expect_eq(got, code, "%s, not %s: %s", relmq_code_name(got), relmq_code_name(code), api_err.text);
+	cr_expect_eq(api_err.code, code);
+	cr_expect_eq(api_err.flags & RELMQ_F_TX_LOST, 0);
 }

@@ -37,7 +37,7 @@ Test(error, every_code_has_a_name_and_a_text_of_its_own)
 
 Test(error, the_record_is_filled_whole_and_terminated)
 {
-	relmq_error err;
+	relmq__error err;
 	char longer[500];
 	memset(&err, 0x5a, sizeof(err));
 	memset(longer, 'x', sizeof(longer));

@@ -28,7 +28,7 @@ TestSuite(outage, .init = start);
 
 static void fail(int native)
 {
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	err.native = native;
 	relmq__outage_failed(&o, &err);
 }

@@ -44,14 +44,14 @@ static int64_t blocks(const relmq__bodies *b)
 Test(bodies, beyond_the_bound_they_wait_in_a_file_and_come_back_whole)
 {
 	relmq__bodies b;
-	relmq_error err;
+	relmq__error err;
 	relmq_delivery *ds[COUNT];
 	relmq__bodies_init(&b, MOST, "/var/tmp");
 	for (int i = 0; i < COUNT; i++) {
 		ds[i] = make(i, SIZE);
 		relmq__bodies_store(&b, ds[i]);
 		cr_expect_leq(b.held, MOST);
-		cr_expect_eq(ds[i]->body.place == RELMQ__BODY_IN_FILE, i >= 5);
+		cr_expect_eq(ds[i]->body.storage == RELMQ__BODY_IN_FILE, i >= 5);
 		cr_expect_eq(ds[i]->msg->body.len, SIZE);
 	}
 	cr_expect_geq(blocks(&b), (COUNT - 5) * SIZE);
@@ -71,7 +71,7 @@ Test(bodies, beyond_the_bound_they_wait_in_a_file_and_come_back_whole)
 Test(bodies, a_file_system_without_unnamed_files_serves_too)
 {
 	relmq__bodies b;
-	relmq_error err;
+	relmq__error err;
 	char folder[] = "/tmp/relmq-bodies-XXXXXX";
 	cr_assert_not_null(mkdtemp(folder));
 	relmq__bodies_init(&b, 0, folder);
@@ -79,7 +79,7 @@ Test(bodies, a_file_system_without_unnamed_files_serves_too)
 	lacks_tmpfile = true;
 	relmq__bodies_store(&b, d);
 	lacks_tmpfile = false;
-	cr_expect(d->body.place == RELMQ__BODY_IN_FILE);
+	cr_expect(d->body.storage == RELMQ__BODY_IN_FILE);
 	cr_expect_eq(rmdir(folder), 0, "the file has a name");
 	cr_expect_eq(relmq__bodies_fetch(&b, d, &err), RELMQ_OK);
 	cr_expect_eq(((char *) d->msg->body.bytes)[SIZE - 1], 'b');
@@ -91,11 +91,11 @@ Test(bodies, a_file_system_without_unnamed_files_serves_too)
 Test(bodies, without_a_file_they_stay_where_they_are)
 {
 	relmq__bodies b;
-	relmq_error err;
+	relmq__error err;
 	relmq__bodies_init(&b, 0, "/nonexistent");
 	relmq_delivery *d = make(0, SIZE);
 	relmq__bodies_store(&b, d);
-	cr_expect_not(d->body.place == RELMQ__BODY_IN_FILE);
+	cr_expect_not(d->body.storage == RELMQ__BODY_IN_FILE);
 	cr_expect_eq(relmq__bodies_fetch(&b, d, &err), RELMQ_OK);
 	cr_expect_eq(b.held, SIZE);
 	relmq__bodies_forget(&b, d);
@@ -110,7 +110,7 @@ Test(bodies, small_ones_are_not_worth_a_file)
 	relmq__bodies_init(&b, 0, "/var/tmp");
 	relmq_delivery *d = make(0, 100);
 	relmq__bodies_store(&b, d);
-	cr_expect_not(d->body.place == RELMQ__BODY_IN_FILE);
+	cr_expect_not(d->body.storage == RELMQ__BODY_IN_FILE);
 	relmq__bodies_forget(&b, d);
 	relmq__delivery_free(d);
 	relmq__bodies_free(&b);

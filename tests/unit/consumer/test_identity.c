@@ -10,7 +10,7 @@
 #define LONGEST           FIFTY FIFTY FIFTY FIFTY FIFTY "12345"
 #define EVENT(source, id) "{\"specversion\":\"1.0\",\"type\":\"t\",\"source\":\"" source "\",\"id\":\"" id "\"}"
 
-static relmq_error err;
+static relmq__error err;
 
 static relmq_delivery *deliver(const char *headers, const void *body, size_t len)
 {

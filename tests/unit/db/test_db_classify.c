@@ -77,7 +77,7 @@ Test(db_classify, only_server_trouble_is_an_outage)
 Test(db_classify, a_closed_session_wants_a_new_connection)
 {
 	relmq__db db = { 0 };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	cr_expect_eq(relmq__db_runf(&db, NULL, &err, "DO 1"), RELMQ_EDB);
 	cr_expect_eq(db.class, RELMQ__DB_RECONNECT);
 	cr_expect_eq(err.native, 2006);
@@ -88,7 +88,7 @@ Test(db_classify, a_closed_session_wants_a_new_connection)
 Test(db_classify, an_error_text_holds_no_values)
 {
 	relmq__db db = { 0 };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	static const char sql[] = "UPDATE users SET password = 'secret'";
 	cr_expect_eq(relmq__db_runf(&db, NULL, &err, "%s", sql), RELMQ_EDB);
 	cr_expect(strstr(err.text, "secret") == NULL, "%s", err.text);

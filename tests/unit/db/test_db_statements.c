@@ -96,7 +96,7 @@ Test(purger, a_conflict_is_tolerated_but_no_outage)
 {
 	static MYSQL connection;
 	relmq__purger p = { 0 };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__db db = { .mysql = &connection, .class = RELMQ__DB_RETRY_TX };
 	cr_expect(relmq__purger_tolerates(&p, &db, RELMQ_EDB, &err, "test", "rows are"));
 	db.class = RELMQ__DB_RECONNECT;

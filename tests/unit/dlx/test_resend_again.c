@@ -13,7 +13,7 @@
 static fake broker;
 static relmq__rabbitmq_settings settings;
 static relmq__resend resend;
-static relmq_error err;
+static relmq__error err;
 static char arrived[8]; /* the tags, each a letter */
 static size_t arrivals;
 static bool ends_alarm; /* at the next wait */

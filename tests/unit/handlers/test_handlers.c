@@ -7,7 +7,7 @@
 #include "consumer/handlers/callback.h"
 #include "consumer/handlers/plugin/plugin.h"
 
-static relmq_error err;
+static relmq__error err;
 static relmq__db no_db;
 
 static relmq_delivery *empty_delivery(void)

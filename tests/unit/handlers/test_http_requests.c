@@ -315,7 +315,7 @@ Test(http, a_bad_header_line_is_named_and_not_shown)
 	static char file[128], address[] = "https://shop/x";
 	queue.handler.url = address;
 	for (size_t i = 0; i < sizeof(bad_files) / sizeof(bad_files[0]); i++) {
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		(void) snprintf(file, sizeof(file), "%s", scratch_text("headers", bad_files[i].text));
 		queue.handler.headers_file = file;
 		cr_expect_eq(relmq__handler_http_open(&handler, &queue, &err), RELMQ_ECONFIG);

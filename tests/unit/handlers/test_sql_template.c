@@ -79,7 +79,7 @@ Test(sql_template, renders)
 	relmq__buf out = { 0 };
 	for (size_t i = 0; i < sizeof(renders) / sizeof(renders[0]); i++) {
 		relmq__sql_template t;
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		relmq_code code = relmq__sql_template_parse(&t, renders[i].sql, &err);
 		cr_expect_eq(
 		    code, renders[i].shown != NULL ? RELMQ_OK : RELMQ_ECONFIG, "%s: %s", renders[i].sql, err.text);
@@ -136,7 +136,7 @@ Test(sql_template, refuses)
 {
 	for (size_t i = 0; i < sizeof(refused) / sizeof(refused[0]); i++) {
 		relmq__sql_template t;
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		cr_expect_eq(relmq__sql_template_parse(&t, refused[i].sql, &err), RELMQ_ECONFIG, "%s", refused[i].sql);
 		cr_expect_not_null(strstr(err.text, refused[i].why), "%s: \"%s\"", refused[i].sql, err.text);
 		cr_expect_null(t.parts);
@@ -189,7 +189,7 @@ Test(sql_template, finds_the_tuple_of_an_insert)
 {
 	for (size_t i = 0; i < sizeof(inserts) / sizeof(inserts[0]); i++) {
 		relmq__sql_template t;
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		const char *sql = inserts[i].sql;
 		cr_assert_eq(relmq__sql_template_parse(&t, sql, &err), RELMQ_OK, "%s: %s", sql, err.text);
 		cr_expect_eq(t.tuple_to > 0, inserts[i].head != NULL, "%s", sql);

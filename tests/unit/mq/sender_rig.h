@@ -84,7 +84,7 @@ static inline void stop(void)
 
 static inline void open_sender(void)
 {
-	relmq_error err;
+	relmq__error err;
 	cr_assert_eq(relmq__sender_open(&s, &settings, "test", &err), RELMQ_OK, "%s", err.text);
 }
 
@@ -92,7 +92,7 @@ static inline void open_sender(void)
  * the first of them there. */
 static inline const fake_publish *publish(int first, int count)
 {
-	relmq_error err;
+	relmq__error err;
 	for (int i = first; i < first + count; i++) {
 		items[i].outcomes = 0;
 		cr_assert_eq(relmq__sender_publish(&s, &items[i].item, &err), RELMQ_OK, "%s", err.text);
@@ -106,7 +106,7 @@ static inline const fake_publish *publish(int first, int count)
 	return came[first];
 }
 
-static inline relmq_code pump(int wait_ms, relmq_error *err)
+static inline relmq_code pump(int wait_ms, relmq__error *err)
 {
 	struct pollfd fd = { .fd = relmq__conn_fd(&s.conn), .events = POLLIN };
 	if (!relmq__conn_has_buffered(&s.conn))
@@ -116,7 +116,7 @@ static inline relmq_code pump(int wait_ms, relmq_error *err)
 
 static inline void pump_well(int64_t deadline_ms, const char *what)
 {
-	relmq_error err;
+	relmq__error err;
 	cr_assert_lt(relmq__now_ms(), deadline_ms, "not soon: %s", what); /* an outcome may be lost */
 	cr_assert_eq(pump(20, &err), RELMQ_OK, "%s", err.text);
 }
@@ -137,7 +137,7 @@ static inline void pump_all(void)
 /* Pumps until the connection is lost, and returns how long that took. */
 static inline int64_t pump_until_lost(void)
 {
-	relmq_error err;
+	relmq__error err;
 	int64_t begin_ms = relmq__now_ms();
 	while (pump(20, &err) == RELMQ_OK)
 		cr_assert_lt(relmq__now_ms(), begin_ms + SOON_MS, "not lost");

@@ -11,7 +11,7 @@ static int native_of(const char *text)
 	const relmq__conn conn = { .settings = &settings };
 	amqp_channel_close_t method = { .reply_code = AMQP_NOT_FOUND, .reply_text = amqp_cstring_bytes(text) };
 	const amqp_rpc_reply_t reply = { AMQP_RESPONSE_SERVER_EXCEPTION, { AMQP_CHANNEL_CLOSE_METHOD, &method }, 0 };
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	cr_expect_eq(relmq__conn_fail_reply(&conn, reply, "queue orders", &err), RELMQ_EBROKER);
 	return err.native;
 }

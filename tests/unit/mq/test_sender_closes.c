@@ -32,7 +32,7 @@ Test(sender, a_close_is_not_charged_to_a_returned_message)
 Test(sender, a_second_close_over_a_half_written_message_is_no_outage)
 {
 	static char large[32 << 20]; /* more than the buffers of both sockets hold */
-	relmq_error err;
+	relmq__error err;
 	open_sender();
 	fake_stop_reading(&f);
 	items[0].item.body = (amqp_bytes_t){ sizeof(large), large };

@@ -13,7 +13,7 @@ TestSuite(sender, .init = start, .fini = stop, .timeout = 60);
 Test(sender, frames_are_split_at_every_byte)
 {
 	relmq__buf talk = { 0 };
-	relmq_error err;
+	relmq__error err;
 	fake_split(&f, 1); /* the handshake too */
 	open_sender();
 	fake_mute(&f, true);
@@ -173,7 +173,7 @@ Test(sender, frames_are_as_large_as_agreed)
 Test(sender, frames_are_never_smaller_than_the_least)
 {
 	static const uint32_t offers[] = { 1, 7, 8, 9, 4095 };
-	relmq_error err;
+	relmq__error err;
 	for (size_t i = 0; i < sizeof(offers) / sizeof(offers[0]); i++) {
 		f.frame_max = offers[i];
 		relmq_code code = relmq__sender_open(&s, &settings, "test", &err);
@@ -210,7 +210,7 @@ static relmq__burst burst;
 
 static void publish_gathered(int count)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__sender_gather(&s, &burst);
 	for (int i = 0; i < count; i++)
 		cr_assert_eq(relmq__sender_publish(&s, &items[i].item, &err), RELMQ_OK, "%s", err.text);
@@ -222,7 +222,7 @@ Test(sender, a_burst_has_the_bytes_and_the_order_of_single_messages)
 	enum { COUNT = 40, FRAME = 4096 };
 	static const size_t sizes[] = { 7, 0, 1, FRAME - 9, FRAME - 8, 3000, 3000, 3000, FRAME - 7, 3000 };
 	static char body[FRAME + COUNT];
-	relmq_error err;
+	relmq__error err;
 	for (size_t i = 0; i < sizeof(body); i++)
 		body[i] = (char) (i * 7);
 	for (int i = 0; i < COUNT; i++)
@@ -249,7 +249,7 @@ Test(sender, a_burst_has_the_bytes_and_the_order_of_single_messages)
 
 Test(sender, a_burst_that_cannot_leave_has_unknown_outcomes)
 {
-	relmq_error err;
+	relmq__error err;
 	open_sender();
 	publish_gathered(5);
 	cr_assert_eq(shutdown(relmq__conn_fd(&s.conn), SHUT_WR), 0);

@@ -11,7 +11,7 @@ TestSuite(sender, .init = start, .fini = stop, .timeout = 60);
 Test(sender, a_handshake_may_stop_anywhere, SLOW)
 {
 	shorten_timeouts();
-	relmq_error err;
+	relmq__error err;
 	const int64_t usual_ms = settings.connect_timeout_ms;
 	settings.connect_timeout_ms = 300 * RELMQ_TEST_SLOWER;
 	for (fake_answer last = FAKE_START; last <= FAKE_SELECT_OK; last++) {
@@ -32,7 +32,7 @@ Test(sender, a_handshake_may_stop_anywhere, SLOW)
 Test(sender, a_broker_that_only_beats_is_no_broker, SLOW)
 {
 	shorten_timeouts();
-	relmq_error err;
+	relmq__error err;
 	settings.connect_timeout_ms = 1500;
 	settings.send_timeout_ms = 60000;
 	for (fake_answer last = FAKE_CHANNEL_OPEN_OK; last <= FAKE_SELECT_OK; last++) {
@@ -58,7 +58,7 @@ static char large[LARGE];
 
 static void publish_large(int item)
 {
-	relmq_error err;
+	relmq__error err;
 	items[item].item.body = (amqp_bytes_t){ LARGE, large };
 	cr_assert_eq(relmq__sender_publish(&s, &items[item].item, &err), RELMQ_OK, "%s", err.text);
 	cr_assert_not(relmq__sender_ready(&s));

@@ -55,8 +55,8 @@ Test(proposal, a_word_names_no_other_value)
 	relmq__buf out = { 0 };
 	relmq__shell_word(&out, "a\0b", 3);
 	cr_expect_str_eq(out.data, "0x610062");
-	cr_expect_str_eq(relmq__shell_quoted("--").text, "'--'");
-	cr_expect_str_eq(relmq__shell_last("-a").text, " -- -a");
+	cr_expect_eq(strcmp(relmq__shell_quoted("--").text, "'--'"), 0);
+	cr_expect_eq(strcmp(relmq__shell_last("-a").text, " -- -a"), 0);
 	relmq__buf_free(&out);
 }
 

@@ -29,6 +29,17 @@ Test(table, pads_and_cuts_by_characters)
 	expect_printed((relmq__table){ .columns = columns }, (const char *[]){ NULL }, "");
 }
 
+Test(table, counts_the_columns_of_a_terminal)
+{
+	static const relmq__table_column columns[] = { { "KEY", .width = 5 }, { "N", .width = 1 }, { 0 } };
+	expect_printed((relmq__table){ .columns = columns },
+	    (const char *[]){ "订单", "1", "订单号", "2", "abcde\u0301", "3", NULL },
+	    "KEY    N\n"
+	    "订单   1\n"
+	    "订单   2\n"
+	    "abcde\u0301  3\n");
+}
+
 Test(table, leaves_an_open_column_to_the_caller)
 {
 	static const relmq__table_column titled[] = { { "A", .width = 2 }, { "REST", .open = true }, { 0 } };

@@ -24,7 +24,7 @@ static void configure(void)
 {
 	static relmq__settings loaded;
 	if (loaded.consumer.queue_count == 0) {
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		relmq_code code =
 		    load("{\"mysql\":{\"database\":\"shop\"},\"rabbitmq\":{\"management_url\":\"http://127.0.0.1:1\"},"
 		         "\"consumer\":{\"queues\":[{\"queue\":\"orders\"," SQL "}]}}",

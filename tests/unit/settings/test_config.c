@@ -72,7 +72,7 @@ static const relmq__config_key table[] = {
 	{ .key = NULL },
 };
 
-static relmq_code load(const char *json, outer *o, relmq_error *err)
+static relmq_code load(const char *json, outer *o, relmq__error *err)
 {
 	memset(o, 0, sizeof(*o));
 	return relmq__config_read(table, scratch_text("c.json", json), o, NULL, err);
@@ -81,7 +81,7 @@ static relmq_code load(const char *json, outer *o, relmq_error *err)
 Test(config, an_empty_object_is_all_defaults, .fini = scratch_remove)
 {
 	outer o;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	cr_assert_eq(load("{}", &o, &err), RELMQ_OK, "%s", err.text);
 	cr_expect_str_eq(o.text, "dflt");
 	cr_expect_str_empty(o.path);
@@ -112,7 +112,7 @@ Test(config, a_decimal_has_up_to_three_places)
 	static const char *const good[] = { "0", "0.001", "0.5", "1.001", "16.667", "20", "99999.999", "100000" };
 	static const char *const bad[] = { "-1", "0.0005", "1e-30", "1.0001", "100000.001", "1e300", "\"5\"", "null" };
 	char text[64], shown[RELMQ__CONFIG_DECIMAL_SIZE];
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	int64_t n = 0;
 	for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {
 		(void) snprintf(text, sizeof(text), "{\"n\": %s}", good[i]);
@@ -129,7 +129,7 @@ Test(config, a_decimal_has_up_to_three_places)
 Test(config, every_type_is_read, .fini = scratch_remove)
 {
 	outer o;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq_code rc = load("{\"text\":\"\xc3\xa9\",\"path\":\"/abs\",\"flag\":false,\"number\":10,"
 	                     "\"wait\":\"1h\",\"seconds\":\"3000ms\",\"colour\":\"red\","
 	                     "\"words\":[\"x\",\"y\",\"xyz\"],\"waits\":[\"1s\",\"9ms\"],"
@@ -247,7 +247,7 @@ Test(config, a_refusal_says_where_what_is_allowed_and_what_is_there, .fini = scr
 	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
 		outer o;
 		static const outer zero;
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		cr_expect_eq(load(bad[i].json, &o, &err), RELMQ_ECONFIG, "%s", bad[i].json);
 		cr_expect_eq(err.flags, RELMQ_F_FATAL);
 		const char *text = strstr(err.text, "c.json");
@@ -263,14 +263,14 @@ Test(config, a_refusal_says_where_what_is_allowed_and_what_is_there, .fini = scr
 Test(config, a_syntax_error_quotes_nothing, .fini = scratch_remove)
 {
 	outer o;
-	relmq_error err;
+	relmq__error err;
 	cr_assert_eq(load("{\"secret\": hunter2}", &o, &err), RELMQ_ECONFIG);
 	cr_expect_null(strstr(err.text, "hunter2"), "%s", err.text);
 }
 
 Test(config, long_words_lose_their_middle_in_the_record, .fini = scratch_remove)
 {
-	relmq_error err;
+	relmq__error err;
 	char file[300];
 	memset(file, 'f', sizeof(file));
 	memcpy(file + sizeof(file) - 9, "/end.json", 10 - 1);
@@ -296,7 +296,7 @@ Test(config, files_that_cannot_be_read)
 	};
 	for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
 		outer o = { 0 };
-		relmq_error err;
+		relmq__error err;
 		cr_expect_eq(relmq__config_read(table, files[i].file, &o, NULL, &err), RELMQ_ECONFIG);
 		cr_expect_str_eq(err.text, files[i].text);
 		cr_expect_eq(err.native, files[i].native);
@@ -325,7 +325,7 @@ Test(config, a_relative_path_starts_at_the_file, .fini = scratch_remove)
 Test(config, what_is_shown_can_be_read_again, .fini = scratch_remove)
 {
 	outer o, again;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__buf first = { 0 }, second = { 0 };
 	cr_assert_eq(load("{\"text\":\"\\\"\\u001b\xc3\xa9\",\"wait\":\"90s\",\"tiers\":[\"60s\"],"
 	                  "\"list\":[{\"must\":\"a\"},{\"must\":\"b\"}]}",

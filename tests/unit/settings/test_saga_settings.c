@@ -16,7 +16,7 @@
 TestSuite(saga_settings, .init = no_environment, .fini = scratch_remove);
 
 /* The texts of this file have ' in the place of ". */
-static relmq_code parse(const char *text, relmq__settings *s, relmq_error *err)
+static relmq_code parse(const char *text, relmq__settings *s, relmq__error *err)
 {
 	char json[1024];
 	(void) snprintf(json, sizeof(json), "%s", text);
@@ -59,7 +59,7 @@ Test(saga_settings, mistakes_are_refused_in_one_line)
 {
 	for (size_t i = 0; i < sizeof(mistakes) / sizeof(mistakes[0]); i++) {
 		relmq__settings s;
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		cr_assert_eq(parse(mistakes[i].json, &s, &err), RELMQ_ECONFIG, "%s", mistakes[i].json);
 		cr_expect_not_null(strstr(err.text, mistakes[i].words), "%s", err.text);
 		cr_expect_null(strchr(err.text, '\n'), "%s", err.text);

@@ -11,7 +11,7 @@ TestSuite(settings, .init = no_environment, .fini = scratch_remove);
 Test(settings, the_documented_defaults)
 {
 	relmq__settings s;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	cr_assert_eq(relmq__settings_load(&s, NULL, &err), RELMQ_OK, "%s", err.text);
 	cr_expect_str_eq(s.mysql.host, "127.0.0.1");
 	cr_expect_eq(s.mysql.port, 3306);
@@ -65,7 +65,7 @@ Test(settings, the_documented_defaults)
 Test(settings, queues_get_their_names_and_ladders)
 {
 	relmq__settings s;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq_code rc = load("{\"consumer\":{\"queues\":[{\"queue\":\"a\"," SQL
 	                     "},{\"queue\":\"b\",\"name\":\"bee\",\"max_attempts\":7," PLUGIN "}]}}",
 	    &s, &err);
@@ -103,7 +103,7 @@ Test(settings, commands_start_at_the_files_folder)
 	for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++) {
 		char json[300], program[100];
 		relmq__settings s;
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		(void) snprintf(json, sizeof(json),
 		    "{\"consumer\":{\"queues\":[{\"queue\":\"a\",\"handler\":{\"kind\":\"exec\",%s}}]}}",
 		    commands[i].keys);
@@ -130,7 +130,7 @@ Test(settings, the_inbox_remembers_for_longer_than_a_copy_lives)
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		relmq__settings s;
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		char json[256];
 		(void) snprintf(json, sizeof(json),
 		    "{\"consumer\":{\"inbox_retention\":\"%s\",\"parking_age\":\"7d\","
@@ -144,7 +144,7 @@ Test(settings, the_inbox_remembers_for_longer_than_a_copy_lives)
 Test(settings, written_ladders_stay_as_written)
 {
 	relmq__settings s;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq_code rc = load("{\"consumer\":{\"queues\":[{\"queue\":\"a\"," SQL "}]},\"dlx\":{"
 	                     "\"queues\":[{\"queue\":\"z\"},{\"queue\":\"a\",\"tiers\":[\"60s\","
 	                     "\"200ms\"]}]}}",
@@ -161,7 +161,7 @@ Test(settings, written_ladders_stay_as_written)
 Test(settings, a_queue_describes_its_own_ladder_also_beside_listed_ones)
 {
 	relmq__settings s;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq_code rc = load("{\"consumer\":{\"queues\":["
 	                     "{\"queue\":\"a\",\"tiers\":[\"7s\",\"7s\"]," SQL "},"
 	                     "{\"queue\":\"b\",\"work_queue\":\"foreign\"," SQL "},{\"queue\":\"c\"," SQL "}]},"
@@ -180,7 +180,7 @@ Test(settings, a_queue_describes_its_own_ladder_also_beside_listed_ones)
 Test(settings, ladders_of_both_lists_count_together)
 {
 	relmq__settings s;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq__buf text = { 0 };
 	relmq__buf_adds(&text, "{\"consumer\":{\"queues\":[{\"queue\":\"a\"," SQL "}]},\"dlx\":{\"queues\":[");
 	for (int i = 0; i < RELMQ__QUEUES_MAX; i++)
@@ -195,7 +195,7 @@ static bool same_fingerprint(const char *one, const char *other)
 	char prints[2][RELMQ__FINGERPRINT_SIZE], text[300];
 	for (int i = 0; i < 2; i++) {
 		relmq__settings s;
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		(void) snprintf(text, sizeof(text), QUEUES("{\"queue\":\"a\",\"handler\":{\"kind\":\"exec\",%s}}"),
 		    i == 0 ? one : other);
 		cr_assert_eq(load(text, &s, &err), RELMQ_OK, "%s", err.text);
@@ -216,7 +216,7 @@ Test(settings, a_fingerprint_has_the_program_and_its_arguments_but_no_folder)
 Test(settings, lists_of_servers)
 {
 	relmq__settings s;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq_code rc = load("{\"mysql\":{\"hosts\":[\"db1\",\"[::1]:3307\"],\"socket\":\"\"},"
 	                     "\"rabbitmq\":{\"hosts\":[],\"host\":\"::1\",\"port\":5673}}",
 	    &s, &err);
@@ -233,7 +233,7 @@ Test(settings, lists_of_servers)
 Test(settings, tls_has_a_port_of_its_own_for_rabbitmq)
 {
 	relmq__settings s;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	(void) scratch_text("c.pem", "x");
 	(void) scratch_text("k.pem", "-----BEGIN PRIVATE KEY-----\n");
 	relmq_code rc = load("{\"rabbitmq\":{\"tls\":{\"enabled\":true,\"ca_file\":\"c.pem\","
@@ -258,7 +258,7 @@ Test(settings, an_encrypted_key_is_refused)
 		"-----BEGIN EC PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\n" };
 	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
 		relmq__settings s;
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		(void) scratch_text("k.pem", keys[i]);
 		cr_expect_eq(load("{\"mysql\":{\"tls\":{\"enabled\":true,\"cert_file\":\"k.pem\","
 		                  "\"key_file\":\"k.pem\"}}}",
@@ -386,7 +386,7 @@ Test(settings, a_refusal_names_the_path)
 {
 	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
 		relmq__settings s;
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		cr_expect_eq(load(bad[i].json, &s, &err), RELMQ_ECONFIG, "%s", bad[i].json);
 		const char *text = strstr(err.text, "relmq.json: ");
 		cr_assert_not_null(text, "no file in: %s", err.text);
@@ -400,7 +400,7 @@ Test(settings, a_byte_order_mark_is_no_part_of_a_file_and_utf16_is_named)
 	static const char json[] = "\ufeff{\"mysql\":{\"password_file\":\"pw\"}}";
 	static const char wide[][5] = { "\xff\xfep\0", "\xfe\xff\0p", "p\0w\0", "\0p\0w" };
 	relmq__settings s;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	(void) scratch_text("pw", "\ufeffsecret\r\n");
 	cr_assert_eq(load(json, &s, &err), RELMQ_OK, "%s", err.text);
 	cr_expect_str_eq(s.mysql.password, "secret");

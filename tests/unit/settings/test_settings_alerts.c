@@ -49,7 +49,7 @@ Test(settings, mistakes_in_monitoring_are_named_without_the_secret)
 	(void) scratch_text("empty", "\n");
 	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
 		relmq__settings s;
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		cr_expect_eq(load(bad[i][0], &s, &err), RELMQ_ECONFIG, "%s", bad[i][0]);
 		cr_expect_not_null(strstr(err.text, bad[i][1]), "%s", err.text);
 		cr_expect_null(strstr(err.text, "s3cret"), "%s", err.text);

@@ -31,7 +31,7 @@ Test(settings, the_first_line_of_the_password_file)
 	(void) setenv("RELMQ_MYSQL_PASSWORD", "from the environment", 1);
 	for (size_t i = 0; i < sizeof(password_files) / sizeof(password_files[0]); i++) {
 		relmq__settings s;
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		(void) scratch_write("pw", password_files[i].bytes, password_files[i].n);
 		relmq_code rc = load("{\"mysql\":{\"password_file\":\"pw\"}}", &s, &err);
 		if (password_files[i].password == NULL) {
@@ -58,7 +58,7 @@ Test(settings, the_environment_has_the_password_where_no_file_does)
 Test(settings, a_password_file_that_cannot_be_read_is_named_with_its_key)
 {
 	relmq__settings s;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	cr_assert_eq(load("{\"rabbitmq\":{\"password_file\":\"none\"}}", &s, &err), RELMQ_ECONFIG);
 	cr_expect_not_null(strstr(err.text, "relmq.json: rabbitmq.password_file: "), "%s", err.text);
 	cr_expect_not_null(strstr(err.text, "/none: cannot read: No such file"), "%s", err.text);
@@ -80,7 +80,7 @@ static char *shown(const relmq__settings *s)
 Test(settings, what_is_shown_has_no_secret_and_can_be_read_again)
 {
 	relmq__settings s, again;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	(void) setenv("RELMQ_RABBITMQ_PASSWORD", "pwsecret", 1);
 	cr_assert_eq(load(LADDERS("{\"queue\":\"a\",\"tiers\":[\"60s\"]}"), &s, &err), RELMQ_OK, "%s", err.text);
 	char *first = shown(&s);
@@ -99,7 +99,7 @@ Test(settings, what_is_shown_has_no_secret_and_can_be_read_again)
 Test(settings, an_http_handler)
 {
 	relmq__settings s, again;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	cr_assert_eq(load(QUEUES("{\"queue\":\"a\"," HTTP "}"), &s, &err), RELMQ_OK, "%s", err.text);
 	cr_expect_eq(s.consumer.queues[0].handler_timeout_ms, 30000);
 	cr_expect_str_eq(s.consumer.queues[0].handler.url, "https://shop/hooks?a=b");
@@ -117,7 +117,7 @@ Test(settings, an_http_handler)
 Test(settings, what_is_not_in_force_is_not_shown)
 {
 	relmq__settings s, again;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	cr_assert_eq(load("{\"mysql\":{\"hosts\":[\"a\",\"b:2\"]}}", &s, &err), RELMQ_OK, "%s", err.text);
 	char *first = shown(&s);
 	cr_expect_not_null(strstr(first, "\"hosts\": [\"a\", \"b:2\"]"), "%s", first);

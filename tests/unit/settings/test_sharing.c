@@ -29,7 +29,7 @@ Test(sharing, what_is_refused)
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		relmq__settings s;
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		cr_expect_eq(load(cases[i][0], &s, &err), RELMQ_ECONFIG, "%s", cases[i][0]);
 		cr_expect_not_null(strstr(err.text, cases[i][1]), "%s: %s", cases[i][0], err.text);
 	}
@@ -45,7 +45,7 @@ Test(sharing, what_is_allowed)
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		relmq__settings s;
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		cr_assert_eq(load(cases[i], &s, &err), RELMQ_OK, "%s: %s", cases[i], err.text);
 		cr_expect_eq(s.dlx.queues[0].partitions, s.consumer.queues[0].partitions);
 		cr_expect_eq(s.dlx.queues[0].consumers, s.consumer.queues[0].consumers);

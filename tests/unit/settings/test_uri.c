@@ -52,7 +52,7 @@ Test(uri, rabbitmq)
 {
 	for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {
 		relmq__settings s = defaults();
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		cr_expect_eq(
 		    relmq__uri_rabbitmq(good[i].uri, &s.rabbitmq, &err), RELMQ_OK, "%s: %s", good[i].uri, err.text);
 		cr_expect_str_eq(s.rabbitmq.user, good[i].user, "%s", good[i].uri);
@@ -83,7 +83,7 @@ Test(uri, mysql)
 Test(uri, amqps_is_tls_on_its_own_port_and_a_query_names_files)
 {
 	relmq__settings s = defaults();
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	cr_expect_not(s.rabbitmq.tls.enabled);
 	cr_assert_eq(relmq__uri_rabbitmq("AMQPS://u:p@h", &s.rabbitmq, &err), RELMQ_OK, "%s", err.text);
 	cr_expect(s.rabbitmq.tls.enabled);
@@ -107,7 +107,7 @@ Test(uri, amqps_is_tls_on_its_own_port_and_a_query_names_files)
 Test(uri, on_top_of_a_configuration)
 {
 	relmq__settings s;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	cr_assert_eq(relmq__settings_parse(&s,
 	                 "{\"rabbitmq\":{\"hosts\":[\"a\",\"b\"],\"port\":5999,"
 	                 "\"tls\":{\"enabled\":true}},\"mysql\":{\"hosts\":[\"c\"]}}",
@@ -201,7 +201,7 @@ Test(uri, a_refusal_names_the_part_shows_no_password_and_changes_nothing)
 {
 	relmq__settings s = defaults();
 	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
-		relmq_error err = RELMQ_ERROR_INIT;
+		relmq__error err = {};
 		cr_expect_eq(relmq__uri_rabbitmq(bad[i].uri, &s.rabbitmq, &err), RELMQ_ECONFIG, "%s", bad[i].uri);
 		cr_expect_eq(strncmp(err.text, bad[i].text, strlen(bad[i].text)), 0, "%s: %s", bad[i].uri, err.text);
 		cr_expect_null(strstr(err.text, "secret"), "%s: %s", bad[i].uri, err.text);

@@ -10,7 +10,7 @@
 TestSuite(variables, .fini = scratch_remove);
 
 typedef struct outcome {
-	relmq_error err;
+	relmq__error err;
 	char values[16384]; /* as --show-config has them, without blanks, newlines and quotes */
 	char origins[2048], remarks[2048], password[300];
 } outcome;

@@ -214,7 +214,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	relmq__buf parts[PARTS];
 	relmq__sql_template t;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	fuzz_input in = fuzz_begin(data, size);
 	for (size_t i = 0; i < PARTS; i++)
 		parts[i] = fuzz_next(&in);

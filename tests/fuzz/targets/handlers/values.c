@@ -1,9 +1,17 @@
 /* values.c - numbers and times read back as they were written, and no packed body passes its bound. Parts: a text, a
  * content_encoding, a body. */
+#include "base/instant.h"
 #include "consumer/handlers/sql/decimal.h"
-#include "consumer/handlers/sql/instant.h"
 #include "fuzz/fuzz.h"
 #include "mq/encoding.h"
+
+static bool have_same_digits(const relmq__decimal *a, const relmq__decimal *b)
+{
+	for (long i = 0; i < a->count; i++)
+		if (relmq__decimal_digit(a, i) != relmq__decimal_digit(b, i))
+			return false;
+	return a->count == b->count;
+}
 
 static void check_number(const relmq__buf *text)
 {
@@ -16,7 +24,7 @@ static void check_number(const relmq__buf *text)
 		if (len == 0 || (real && d.count > RELMQ__DECIMAL_DIGITS))
 			continue;
 		FUZZ_CHECK(relmq__decimal_read(&back, out, len) && back.negative == d.negative &&
-		        back.exponent == d.exponent && strcmp(back.digits, d.digits) == 0,
+		        back.exponent == d.exponent && have_same_digits(&back, &d),
 		    "%.*s became %s", FUZZ_TEXT(text), out);
 		FUZZ_CHECK(strtod(out, NULL) == strtod(text->data, NULL), "%.*s is not %s", FUZZ_TEXT(text), out);
 	}

@@ -175,7 +175,7 @@ Test(consumer_hold, what_cannot_be_held, QUICK)
 /* A thousand keys before "k" wait for tomorrow, and an open transaction has locked one of them. */
 static void lock_one_of_many_lists(relmq__db *forgotten)
 {
-	relmq_error err;
+	relmq__error err;
 	env_sql(&e,
 	    "INSERT INTO message_deferred (consumer, business_key, msg_id, properties, headers,"
 	    " payload, next_attempt_at) WITH RECURSIVE n AS (SELECT 1 AS i UNION ALL SELECT i + 1"
@@ -277,7 +277,7 @@ Test(consumer_hold, locked_lists_keep_no_other_key)
 {
 	enum { KEYS = 500, OTHERS = 5 };
 	relmq__db person;
-	relmq_error err;
+	relmq__error err;
 	consumer_open(&e, &(setup){ .tiers = "\"1h\"", .queue = HOLDS, .consumer = "\"workers\":1,\"prefetch\":1000" });
 	put_numbered(&e, e.queue, 1, KEYS, KEYS, "retry");
 	proc p = consumer_start(&e, "consumer.list_locked=delay:2");
@@ -305,7 +305,7 @@ Test(consumer_hold, locked_lists_keep_no_other_key)
 Test(consumer_hold, locked_rows_keep_no_other_list)
 {
 	relmq__db person;
-	relmq_error err;
+	relmq__error err;
 	consumer_open(&e, &(setup){ .tiers = "\"1h\"", .queue = HOLDS, .consumer = "\"workers\":2,\"lease\":\"1s\"" });
 	hold refused = hold_at(&e, "consumer.refused", 1 + 1 + 5 + 1);
 	PUT("until:2", "", "", "");

@@ -374,7 +374,7 @@ ParameterizedTest(way *w, consumer_retry, bodies_arrive_as_they_were_sent)
 	for (size_t i = 0; i < 3; i++) {
 		relmq__buf sql = { 0 };
 		int64_t same = 0;
-		relmq_error err;
+		relmq__error err;
 		relmq__buf_addf(&sql, "SELECT COUNT(*) FROM late WHERE id = '%s' AND body = ", notes[i].id);
 		relmq__sql_bytes(&sql, notes[i].body.bytes, notes[i].body.len);
 		cr_assert_eq(relmq__db_number(&e.db, 0, &same, &err, "%s", sql.data), RELMQ_OK, "%s", err.text);

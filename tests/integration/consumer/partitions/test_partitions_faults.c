@@ -265,7 +265,7 @@ static void lock_out_own_account(void)
 {
 	char user[33];
 	relmq__db db;
-	relmq_error err;
+	relmq__error err;
 	relmq__mysql_settings own = e.settings.mysql;
 	(void) snprintf(user, sizeof(user), "%.32s", e.name);
 	own.user = user;

@@ -33,7 +33,7 @@ TestSuite(locks, .fini = close_env, .timeout = 120);
 
 static void person_runs(const char *sql)
 {
-	relmq_error err;
+	relmq__error err;
 	cr_assert_eq(relmq__db_runf(&person, NULL, &err, "%s", sql), RELMQ_OK, "%s", err.text);
 }
 

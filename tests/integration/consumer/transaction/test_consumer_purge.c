@@ -152,7 +152,7 @@ Test(consumer_purge, nothing_goes_that_is_kept_for_ever)
 Test(consumer_purge, waits_for_no_lock)
 {
 	relmq__db locker;
-	relmq_error err;
+	relmq__error err;
 	consumer_open(&e, &(setup){ .consumer = KEPT("2s") });
 	remember(e.queue, 10000, "2 HOUR");
 	env_session(&e, &locker);

@@ -30,7 +30,7 @@ static relmq__transaction t = {
 };
 static relmq_delivery *ds[COUNT];
 static bool named[COUNT];
-static relmq_error err;
+static relmq__error err;
 
 static void note_named(relmq_log_level level, const char *subject, const char *text, void *arg)
 {

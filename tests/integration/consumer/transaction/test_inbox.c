@@ -38,7 +38,7 @@ TestSuite(inbox, .init = open_env, .fini = close_env, .timeout = 60);
 /* Claims `n` ids and takes back all but the first, while another session has uncommitted claims. */
 static void take_back(relmq__db *db, size_t n)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__buf sql = { 0 };
 	cr_assert_eq(relmq__db_runf(db, NULL, &err, "START TRANSACTION"), RELMQ_OK);
 	relmq__inbox_claims(db, &sql, ds, n, 0, false);
@@ -57,7 +57,7 @@ Test(inbox, claims_are_taken_back_without_waiting_for_strangers, QUICK)
 {
 	static const size_t counts[] = { 2, 100, 400, 999, MOST };
 	relmq__db stranger, db = { 0 };
-	relmq_error err;
+	relmq__error err;
 	env_session(&e, &stranger);
 	cr_assert_eq(relmq__db_open(&db, e.db.settings, LOCK_WAIT_S, &err), RELMQ_OK, "%s", err.text);
 	cr_assert_eq(relmq__db_runf(&stranger, NULL, &err, "START TRANSACTION"), RELMQ_OK);

@@ -19,7 +19,7 @@ static relmq_inbox *inbox;
 static void open_inbox(void)
 {
 	writer_open();
-	cr_assert_eq(relmq_inbox_open(&inbox, app, "pay", &err), RELMQ_OK, "%s", err.text);
+	cr_assert_eq(relmq_inbox_open(&inbox, app, "pay", &api_err), RELMQ_OK, "%s", api_err.text);
 }
 
 static void close_inbox(void)
@@ -32,7 +32,7 @@ TestSuite(inbox_api, .init = open_inbox, .fini = close_inbox, .timeout = 60);
 
 static relmq_code claim(const char *id)
 {
-	return relmq_inbox_claim(inbox, id, strlen(id), &err);
+	return relmq_inbox_claim(inbox, id, strlen(id), &api_err);
 }
 
 /* Claims the id in a transaction of its own, together with a change. */
@@ -75,15 +75,15 @@ Test(inbox_api, leaves_the_claim_of_the_calling_consumer_alone, QUICK)
 Test(inbox_api, an_id_is_claimed_once_by_each_name, QUICK)
 {
 	relmq_inbox *other = NULL;
-	cr_assert_eq(claim_and_commit("id-1"), RELMQ_OK, "%s", err.text);
+	cr_assert_eq(claim_and_commit("id-1"), RELMQ_OK, "%s", api_err.text);
 	cr_assert_eq(claim_and_commit("id-1"), RELMQ_EDONE);
-	cr_expect_eq(err.flags, 0, "the transaction stands");
-	cr_expect_str_eq(err.text, "inbox: pay has done it already");
+	cr_expect_eq(api_err.flags, 0, "the transaction stands");
+	cr_expect_str_eq(api_err.text, "inbox: pay has done it already");
 	cr_assert_eq(effects(), 1);
 	cr_assert_eq(number("SELECT COUNT(*) FROM message_inbox WHERE consumer = 'pay' AND"
 	                    " msg_id = 'id-1' AND state = 1 AND processed_at IS NOT NULL"),
 	    1);
-	cr_assert_eq(relmq_inbox_open(&other, app, "mail", &err), RELMQ_OK);
+	cr_assert_eq(relmq_inbox_open(&other, app, "mail", &api_err), RELMQ_OK);
 	app_run("START TRANSACTION");
 	cr_assert_eq(relmq_inbox_claim(other, "id-1", 4, NULL), RELMQ_OK);
 	cr_assert_eq(relmq_inbox_claim(other, "id-1", 4, NULL), RELMQ_EDONE, "by itself");
@@ -95,7 +95,7 @@ Test(inbox_api, an_id_is_claimed_once_by_each_name, QUICK)
 Test(inbox_api, a_rolled_back_claim_is_none)
 {
 	app_run("START TRANSACTION");
-	cr_assert_eq(claim("id-1"), RELMQ_OK, "%s", err.text);
+	cr_assert_eq(claim("id-1"), RELMQ_OK, "%s", api_err.text);
 	app_run("ROLLBACK");
 	cr_assert_eq(claim_and_commit("id-1"), RELMQ_OK);
 	cr_assert_eq(effects(), 1);
@@ -106,7 +106,7 @@ Test(inbox_api, only_done_is_done, GATE)
 {
 	app_run("INSERT INTO message_inbox (consumer, msg_id, state, attempts)"
 	        " VALUES ('pay', 'begun', 2, 1)");
-	cr_assert_eq(claim_and_commit("begun"), RELMQ_OK, "%s", err.text);
+	cr_assert_eq(claim_and_commit("begun"), RELMQ_OK, "%s", api_err.text);
 	cr_assert_eq(number("SELECT state FROM message_inbox"), 1);
 	cr_assert_eq(claim_and_commit("begun"), RELMQ_EDONE);
 }
@@ -136,7 +136,7 @@ Test(inbox_api, without_a_transaction_nothing_is_claimed)
 static relmq_code claim_bytes(const void *id, size_t len)
 {
 	app_run("START TRANSACTION");
-	relmq_code code = relmq_inbox_claim(inbox, id, len, &err);
+	relmq_code code = relmq_inbox_claim(inbox, id, len, &api_err);
 	app_run("COMMIT");
 	return code;
 }
@@ -170,7 +170,7 @@ Test(inbox_api, long_ids_are_told_apart_and_longer_ones_refused, QUICK)
 	cr_expect_eq(claim_bytes(one, 255), RELMQ_OK);
 	cr_expect_eq(claim_bytes(other, 255), RELMQ_OK);
 	cr_expect_eq(claim_bytes(longer, 256), RELMQ_ETOOBIG);
-	cr_expect_eq(err.flags, 0);
+	cr_expect_eq(api_err.flags, 0);
 	cr_expect_eq(claim_bytes("", 0), RELMQ_EINVAL);
 	cr_expect_eq(claim_bytes(NULL, 0), RELMQ_EINVAL);
 	cr_expect_eq(claims(), 2);
@@ -185,7 +185,7 @@ Test(inbox_api, a_table_that_cuts_ids_is_noticed, QUICK)
 	app_run("ALTER TABLE message_inbox MODIFY msg_id VARBINARY(200) NOT NULL");
 	app_run("START TRANSACTION");
 	cr_expect_eq(claim(one), RELMQ_EINTERNAL);
-	cr_expect_eq(err.flags, RELMQ_F_TX_LOST, "it must not be committed");
+	cr_expect_eq(api_err.flags, RELMQ_F_TX_LOST, "it must not be committed");
 	app_run("COMMIT"); /* and if it is all the same */
 	cr_assert_eq(claims(), 1);
 	cr_expect_eq(claim_and_commit(other), RELMQ_EINTERNAL, "cut, it is there");
@@ -211,8 +211,8 @@ Test(inbox_api, no_session_is_too_odd)
 	size_t count = sizeof(odd) / sizeof(odd[0]);
 	for (size_t i = 0; i < count; i++) {
 		app_run(odd[i]);
-		cr_expect_eq(claim_and_commit(odd[i]), RELMQ_OK, "%s: %s", odd[i], err.text);
-		cr_expect_eq(claim_and_commit(odd[i]), RELMQ_EDONE, "%s: %s", odd[i], err.text);
+		cr_expect_eq(claim_and_commit(odd[i]), RELMQ_OK, "%s: %s", odd[i], api_err.text);
+		cr_expect_eq(claim_and_commit(odd[i]), RELMQ_EDONE, "%s: %s", odd[i], api_err.text);
 	}
 	cr_assert_eq(effects(), (int64_t) count);
 	cr_assert_eq(number("SELECT MAX(ABS(TIMESTAMPDIFF(SECOND, created_at, NOW()))) < 60"
@@ -236,7 +236,7 @@ Test(inbox_api, found_rows_are_not_taken_for_inserted_ones)
 	MYSQL *mine = app;
 	app = second_connection(CLIENT_FOUND_ROWS);
 	relmq_inbox_close(inbox);
-	cr_assert_eq(relmq_inbox_open(&inbox, app, "pay", &err), RELMQ_OK);
+	cr_assert_eq(relmq_inbox_open(&inbox, app, "pay", &api_err), RELMQ_OK);
 	cr_expect_eq(claim_and_commit("id-1"), RELMQ_OK);
 	cr_expect_eq(claim_and_commit("id-1"), RELMQ_EDONE);
 	cr_expect_eq(effects(), 1);
@@ -277,13 +277,13 @@ typedef struct rival {
 	relmq_inbox *inbox;
 	pthread_t thread;
 	relmq_code code;
-	relmq_error err;
+	relmq_error api_err;
 } rival;
 
 static void *compete(void *arg)
 {
 	rival *r = arg;
-	r->code = relmq_inbox_claim(r->inbox, "id-1", 4, &r->err);
+	r->code = relmq_inbox_claim(r->inbox, "id-1", 4, &r->api_err);
 	return NULL;
 }
 
@@ -292,7 +292,7 @@ static void rival_open(rival *r, const char *lock_wait)
 	r->db = second_connection(0);
 	cr_assert_eq(mysql_query(r->db, lock_wait), 0);
 	cr_assert_eq(mysql_query(r->db, "START TRANSACTION"), 0);
-	cr_assert_eq(relmq_inbox_open(&r->inbox, r->db, "pay", &err), RELMQ_OK);
+	cr_assert_eq(relmq_inbox_open(&r->inbox, r->db, "pay", &api_err), RELMQ_OK);
 }
 
 static void rival_close(rival *r)
@@ -312,7 +312,7 @@ static relmq_code second_waits_until(const char *end)
 	rival r = { 0 };
 	rival_open(&r, "SET innodb_lock_wait_timeout = 20");
 	app_run("START TRANSACTION");
-	cr_assert_eq(claim("id-1"), RELMQ_OK, "%s", err.text);
+	cr_assert_eq(claim("id-1"), RELMQ_OK, "%s", api_err.text);
 	cr_assert_eq(pthread_create(&r.thread, NULL, compete, &r), 0);
 	EVENTUALLY(SOON_MS, waits());
 	app_run(end);
@@ -332,13 +332,13 @@ Test(inbox_api, the_wait_has_the_session_s_bound)
 	rival r = { 0 };
 	rival_open(&r, "SET innodb_lock_wait_timeout = 1");
 	app_run("START TRANSACTION");
-	cr_assert_eq(claim("id-1"), RELMQ_OK, "%s", err.text);
+	cr_assert_eq(claim("id-1"), RELMQ_OK, "%s", api_err.text);
 	int64_t from = now_ms();
 	(void) compete(&r);
 	cr_expect_lt(now_ms() - from, 5000 * RELMQ_TEST_SLOWER);
 	cr_expect_eq(r.code, RELMQ_EDB);
-	cr_expect_eq(r.err.native, 1205);
-	cr_expect_eq(r.err.flags, RELMQ_F_TX_LOST | RELMQ_F_RETRY);
+	cr_expect_eq(r.api_err.native, 1205);
+	cr_expect_eq(r.api_err.flags, RELMQ_F_TX_LOST | RELMQ_F_RETRY);
 	app_run("ROLLBACK");
 	rival_close(&r);
 }
@@ -352,7 +352,7 @@ Test(inbox_api, duplicates_do_not_wait_for_each_other, GATE)
 	app_run("START TRANSACTION");
 	cr_expect_eq(claim("id-1"), RELMQ_EDONE);
 	(void) compete(&r);
-	cr_expect_eq(r.code, RELMQ_EDONE, "%s", r.err.text);
+	cr_expect_eq(r.code, RELMQ_EDONE, "%s", r.api_err.text);
 	app_run("ROLLBACK");
 	rival_close(&r);
 }
@@ -365,7 +365,7 @@ static void reopen(void)
 	mysql_close(app);
 	app = mysql_init(NULL);
 	app_connect();
-	cr_assert_eq(relmq_inbox_open(&inbox, app, "pay", &err), RELMQ_OK);
+	cr_assert_eq(relmq_inbox_open(&inbox, app, "pay", &api_err), RELMQ_OK);
 }
 
 static void kill_app(void)
@@ -396,7 +396,7 @@ Test(inbox_api, a_lost_connection_loses_the_transaction)
 		kill_app();
 		reconnect_silently();
 		cr_expect_eq(claim("id-1"), RELMQ_EDB, "%s", begins[i]);
-		cr_expect_eq(err.flags, RELMQ_F_TX_LOST | RELMQ_F_RETRY, "%s", err.text);
+		cr_expect_eq(api_err.flags, RELMQ_F_TX_LOST | RELMQ_F_RETRY, "%s", api_err.text);
 		cr_expect_eq(claims(), 0, "%s", begins[i]);
 		reopen();
 	}
@@ -412,7 +412,7 @@ Test(inbox_api, a_commit_without_an_answer_is_settled_by_the_next_claim)
 	settings.port = door.port;
 	reopen();
 	app_run("START TRANSACTION");
-	cr_assert_eq(claim("id-1"), RELMQ_OK, "%s", err.text);
+	cr_assert_eq(claim("id-1"), RELMQ_OK, "%s", api_err.text);
 	app_run("INSERT INTO business VALUES (1)");
 	gate_misbehave(&door, GATE_CUT);
 	app_refused("COMMIT");

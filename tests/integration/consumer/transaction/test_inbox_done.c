@@ -12,7 +12,7 @@ enum { DONE, UNFINISHED, ROWS };
 static env e;
 static relmq_delivery *ds[ROWS];
 static relmq__buf sql;
-static relmq_error err;
+static relmq__error err;
 
 static void start(void)
 {

@@ -27,7 +27,7 @@ static relmq__consumer_queue queue_settings = { .queue = "orders" };
 static relmq__work_queue queue = { .settings = &queue_settings };
 static relmq__transaction t = { .db = &db, .queue = &queue, .draining = &draining, .handler_time = &times };
 static relmq_delivery *d;
-static relmq_error err;
+static relmq__error err;
 
 /* --- the faults ----------------------------------------------------------------------------- */
 

@@ -77,7 +77,7 @@ static relmq__transaction t = { .db = &db,
 	.draining = &draining,
 	.handler_time = &times };
 static relmq_delivery *ds[COUNT];
-static relmq_error err;
+static relmq__error err;
 static const char *script[3]; /* what a C handler runs for the message "2" */
 static bool fails;            /* the message "2" fails after its change */
 static int errors_logged;

@@ -19,7 +19,8 @@
 enum { KILLED = 128 + SIGKILL };
 
 static env e;
-static relmq_error err;
+static relmq__error err;
+static relmq_error api_err; /* for calls of the public API */
 
 /* --- in a service ---------------------------------------------------------------------------- */
 
@@ -61,7 +62,7 @@ static relmq_verdict obey(MYSQL *tx, void *arg)
 
 static relmq_code take(const char *entity, const char *step, order *o)
 {
-	return relmq_step_on(service.mysql, "shop", entity, step, obey, o, &err);
+	return relmq_step_on(service.mysql, "shop", entity, step, obey, o, &api_err);
 }
 
 static int64_t worked(void)
@@ -78,9 +79,9 @@ Test(step_on, each_step_of_each_entity_once, QUICK)
 {
 	order o = { .first = WORK, .verdict = RELMQ_DONE };
 	for (int i = 0; i < 2; i++) {
-		cr_expect_eq(take("order-1", "pay", &o), RELMQ_OK, "%s", err.text);
-		cr_expect_eq(take("order-1", "ship", &o), RELMQ_OK, "%s", err.text);
-		cr_expect_eq(take("order-2", "ship", &o), RELMQ_OK, "%s", err.text);
+		cr_expect_eq(take("order-1", "pay", &o), RELMQ_OK, "%s", api_err.text);
+		cr_expect_eq(take("order-1", "ship", &o), RELMQ_OK, "%s", api_err.text);
+		cr_expect_eq(take("order-2", "ship", &o), RELMQ_OK, "%s", api_err.text);
 	}
 	cr_expect_eq(o.calls, 3);
 	cr_expect_eq(worked(), 3);
@@ -91,14 +92,14 @@ Test(step_on, what_is_refused_is_rolled_back_and_may_come_again)
 {
 	order o = { .first = WORK, .verdict = RELMQ_REJECT };
 	cr_expect_eq(take("order-1", "pay", &o), RELMQ_EREFUSED);
-	cr_expect_eq(err.flags, 0);
+	cr_expect_eq(api_err.flags, 0);
 	o.verdict = RELMQ_RETRY;
 	cr_expect_eq(take("order-1", "pay", &o), RELMQ_EREFUSED);
-	cr_expect_eq(err.flags, RELMQ_F_RETRY);
+	cr_expect_eq(api_err.flags, RELMQ_F_RETRY);
 	o.then = "INSERT INTO nowhere VALUES (1)";
 	cr_expect_eq(take("order-1", "pay", &o), RELMQ_EREFUSED);
-	cr_expect_eq(err.native, 1146);
-	cr_expect_eq(strncmp(err.text, "step pay: error 1146: ", 22), 0, "%s", err.text);
+	cr_expect_eq(api_err.native, 1146);
+	cr_expect_eq(strncmp(api_err.text, "step pay: error 1146: ", 22), 0, "%s", api_err.text);
 	cr_expect_eq(worked() + step_rows(), 0);
 	o = (order){ .first = WORK, .verdict = RELMQ_DONE };
 	cr_expect_eq(take("order-1", "pay", &o), RELMQ_OK);
@@ -134,7 +135,7 @@ Test(step_on, a_function_that_ends_its_transaction)
 		cr_expect_eq(take("order-1", "pay", &o), RELMQ_EREFUSED);
 		cr_expect_eq(step_rows(), 0, "it is to run again");
 		o.verdict = RELMQ_DONE;
-		cr_expect_eq(take("order-1", "pay", &o), RELMQ_OK, "%s", err.text);
+		cr_expect_eq(take("order-1", "pay", &o), RELMQ_OK, "%s", api_err.text);
 		cr_expect_eq(step_rows(), 1);
 		o.then = "ROLLBACK";
 		cr_expect_eq(take("order-1", "ship", &o), RELMQ_EREFUSED, "it did nothing");
@@ -153,7 +154,7 @@ Test(step_on, a_function_that_fails_in_a_transaction_of_its_own_runs_again)
 	env_session(&e, &service);
 	o = (order){ .first = "ROLLBACK AND CHAIN", .then = WORK, .verdict = RELMQ_DONE };
 	for (int i = 0; i < 2; i++)
-		cr_expect_eq(take("order-1", "pay", &o), RELMQ_OK, "%s", err.text);
+		cr_expect_eq(take("order-1", "pay", &o), RELMQ_OK, "%s", api_err.text);
 	cr_expect_eq(worked(), 1);
 }
 
@@ -191,8 +192,8 @@ Test(step_on, the_second_waits_and_skips)
 		cr_assert_eq(mysql_query(i == 0 ? r.db.mysql : service.mysql,
 		                 "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ"),
 		    0);
-	cr_expect_eq(
-	    relmq_step_on(service.mysql, "shop", "order-1", "pay", be_rivalled, &r, &err), RELMQ_OK, "%s", err.text);
+	cr_expect_eq(relmq_step_on(service.mysql, "shop", "order-1", "pay", be_rivalled, &r, &api_err), RELMQ_OK, "%s",
+	    api_err.text);
 	(void) pthread_join(r.thread, NULL);
 	cr_expect_eq(r.code, RELMQ_OK);
 	cr_expect_eq(r.order.calls, 0);
@@ -217,10 +218,10 @@ Test(step_on, a_commit_without_an_answer_is_settled_by_the_next_call)
 	gate_set(&door, true);
 	gated.port = door.port;
 	cr_assert_eq(relmq__db_open(&through, &gated, 5, &err), RELMQ_OK, "%s", err.text);
-	cr_expect_eq(relmq_step_on(through.mysql, "shop", "order-1", "pay", work_and_cut, &door, &err), RELMQ_EDB);
-	cr_expect_eq(err.flags & RELMQ_F_RETRY, RELMQ_F_RETRY, "%s", err.text);
+	cr_expect_eq(relmq_step_on(through.mysql, "shop", "order-1", "pay", work_and_cut, &door, &api_err), RELMQ_EDB);
+	cr_expect_eq(api_err.flags & RELMQ_F_RETRY, RELMQ_F_RETRY, "%s", api_err.text);
 	relmq__db_close(&through);
-	cr_expect_eq(take("order-1", "pay", &o), RELMQ_OK, "%s", err.text);
+	cr_expect_eq(take("order-1", "pay", &o), RELMQ_OK, "%s", api_err.text);
 	cr_expect_eq(o.calls, 0);
 	cr_expect_eq(worked(), 1);
 	gate_stop(&door);
@@ -260,11 +261,11 @@ static void consume(relmq_handler_fn handler, relmq_batch_fn batch)
 	o.mysql_dsn = mysql;
 	o.workers = 1;
 	o.retry_tiers = "200ms";
-	cr_assert_eq(relmq_consumer_open(&consumer, &o, &err), RELMQ_OK, "%s", err.text);
-	relmq_code code = batch != NULL ? relmq_consumer_handle_batch(consumer, e.queue, handler, batch, NULL, &err)
-	                                : relmq_consumer_handle(consumer, e.queue, handler, NULL, &err);
-	cr_assert_eq(code, RELMQ_OK, "%s", err.text);
-	cr_assert_eq(relmq_consumer_run(consumer, &err), RELMQ_OK, "%s", err.text);
+	cr_assert_eq(relmq_consumer_open(&consumer, &o, &api_err), RELMQ_OK, "%s", api_err.text);
+	relmq_code code = batch != NULL ? relmq_consumer_handle_batch(consumer, e.queue, handler, batch, NULL, &api_err)
+	                                : relmq_consumer_handle(consumer, e.queue, handler, NULL, &api_err);
+	cr_assert_eq(code, RELMQ_OK, "%s", api_err.text);
+	cr_assert_eq(relmq_consumer_run(consumer, &api_err), RELMQ_OK, "%s", api_err.text);
 	cr_expect_eq(env_ready(&e, e.queue), 0);
 	cr_expect_eq(env_ready(&e, parked(&e)), 0);
 }

@@ -46,7 +46,7 @@ static relmq_verdict run_without_time_limit(
 static void open_sql_handler(const relmq__handler_settings *s)
 {
 	static relmq__handler_ops ops;
-	relmq_error err;
+	relmq__error err;
 	cr_assert_eq(relmq__handler_sql_open(&sql_queue.handler, s, &err), RELMQ_OK, "%s", err.text);
 	sql_ops = sql_queue.handler->ops;
 	ops = *sql_ops;
@@ -59,7 +59,7 @@ static void open_transaction(void)
 	static relmq__statement statements[] = { { .sql = "UPDATE effects SET attempt = 1 WHERE seq = :attempt" },
 		{ .sql = ADD_EFFECT, .changes = RELMQ__CHANGES_REQUIRED }, { .sql = "SELECT :msg_id" } };
 	const relmq__handler_settings s = { .statements = statements, .statement_count = 3 };
-	relmq_error err;
+	relmq__error err;
 	consumer_open(&e, &(setup){ .undeclared = true });
 	gate_start(&proxy, e.settings.mysql.port);
 	gate_set(&proxy, true);
@@ -96,7 +96,7 @@ static relmq_delivery *next_delivery(void)
 
 static int trips_once(relmq__work_queue *queue, size_t n)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq_delivery *ds[MOST];
 	size_t ran = 1;
 	int before = proxy.trips;
@@ -136,7 +136,7 @@ Test(transaction_trips, are_two_for_a_message_and_three_for_any_batch, QUICK)
 Test(transaction_trips, a_batch_that_ends_early_keeps_only_the_claims_that_ran, GATE)
 {
 	relmq_delivery *ds[] = { next_delivery(), next_delivery(), next_delivery() };
-	relmq_error err;
+	relmq__error err;
 	size_t ran = 0;
 	t.queue = &c_queue;
 	atomic_store(&draining, true);

@@ -16,14 +16,14 @@ RELAY_SUITE(order, 90, SHORT_LEASE ",\"retry_delays\":[\"100ms\"]");
 
 static void run(relmq__db *db, const char *sql)
 {
-	relmq_error err;
+	relmq__error err;
 	cr_assert_eq(relmq__db_runf(db, NULL, &err, "%s", sql), RELMQ_OK, "%s: %s", sql, err.text);
 }
 
 /* An open transaction with a row of its own; the lowest id of all that come after it. */
 static void open_stranger(relmq__db *db, const char *id, const char *key)
 {
-	relmq_error err;
+	relmq__error err;
 	env_session(&e, db);
 	run(db, "START TRANSACTION");
 	cr_assert_eq(relmq__db_runf(db, NULL, &err,
@@ -132,7 +132,7 @@ typedef struct writer {
 
 /* One transaction: the key's row is locked, the sequence read, a message of that number
  * written; one in six is rolled back. The number is the id, so that it says the order. */
-static bool write_one(writer *w, relmq_error *err)
+static bool write_one(writer *w, relmq__error *err)
 {
 	unsigned key = (unsigned) relmq__random_below(KEYS);
 	bool keep = relmq__random_below(6) != 0;
@@ -154,7 +154,7 @@ static bool write_one(writer *w, relmq_error *err)
 static void *write_many(void *arg)
 {
 	writer *w = arg;
-	relmq_error err;
+	relmq__error err;
 	for (int i = 0; i < WRITER_ROWS; i++)
 		if (!write_one(w, &err)) {
 			(void) snprintf(w->failed, sizeof(w->failed), "%s", err.text);

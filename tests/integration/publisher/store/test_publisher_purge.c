@@ -147,7 +147,7 @@ Test(purge, waits_for_no_lock)
 {
 	relmq__db locker;
 	relmq__db writer;
-	relmq_error err;
+	relmq__error err;
 	configure("\"keep_sent\":true,\"sent_retention\":\"2s\"");
 	sent_rows(4000, "2 HOUR");
 	env_session(&e, &locker);

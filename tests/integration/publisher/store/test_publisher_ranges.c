@@ -33,14 +33,14 @@ TestSuite(range, .init = start, .fini = stop, .timeout = 90);
 
 static void stranger_runs(const char *sql)
 {
-	relmq_error err;
+	relmq__error err;
 	cr_assert_eq(relmq__db_runf(&stranger, NULL, &err, "%s", sql), RELMQ_OK, "%s: %s", sql, err.text);
 }
 
 /* Message `n` under this row id, in the stranger's transaction, which stays open. */
 static void insert_uncommitted(int id, int n)
 {
-	relmq_error err;
+	relmq__error err;
 	stranger_runs("SET autocommit = 0");
 	cr_assert_eq(relmq__db_runf(&stranger, NULL, &err,
 	                 "INSERT INTO message_outbox (id, msg_id, routing_key, payload)"
@@ -93,7 +93,7 @@ static int64_t settle(bool keep_sent)
 {
 	relmq__row *batch[RELMQ__SETTLE_MAX];
 	relmq__buf sql = { 0 };
-	relmq_error err;
+	relmq__error err;
 	uint64_t settled = 0;
 	for (size_t i = 0; i < count; i++)
 		batch[i] = &rows[i];

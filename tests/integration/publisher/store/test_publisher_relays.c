@@ -83,7 +83,7 @@ Test(relays, each_has_its_part, GATE)
 Test(relays, other_sessions_hold_locks_for_longer_than_the_lock_wait, GATE)
 {
 	relmq__db stranger;
-	relmq_error err;
+	relmq__error err;
 	env_config(
 	    &e, "\"publisher\":{\"lease\":\"11s\",\"keep_sent\":true}"); /* outlasts a lock wait of 2 s and a stall */
 	start_relays(RELAYS);
@@ -134,7 +134,7 @@ Test(relays, a_lock_that_lasts_is_waited_for_once)
 {
 	enum { LONG_MS = 12000 }; /* longer than a relay remembers a lock that it does not meet again */
 	relmq__db stranger;
-	relmq_error err;
+	relmq__error err;
 	env_config(&e, "\"publisher\":{" STEADY_LEASE "}");
 	outbox_fill(&e, e.queue, 0, 1, 0);
 	env_session(&e, &stranger);
@@ -397,7 +397,7 @@ Test(relays, a_claim_from_the_future_is_no_claim)
 Test(relays, locked_keys_with_many_followers_stop_no_other_key)
 {
 	relmq__db stranger;
-	relmq_error err;
+	relmq__error err;
 	env_config(&e, "\"publisher\":{" SHORT_LEASE ",\"window\":2}");
 	outbox_fill(&e, "nowhere", 100, 20, 2);
 	env_session(&e, &stranger);

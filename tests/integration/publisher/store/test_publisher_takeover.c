@@ -48,7 +48,7 @@ static unsigned draw(unsigned below)
 /* One in eight goes by a routing key that leads to the queue at times, and to nowhere at others. */
 static void write_rows(int first)
 {
-	relmq_error err;
+	relmq__error err;
 	relmq__buf sql = { 0 };
 	relmq__buf_adds(&sql,
 	    "INSERT INTO message_outbox (msg_id, exchange, routing_key, payload, business_key)"

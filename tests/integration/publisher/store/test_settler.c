@@ -11,7 +11,7 @@ static relmq__relay relay;
 static relmq__settler settler;
 static relmq__row rows[ROWS];
 static int settled, set_aside;
-static relmq_error err;
+static relmq__error err;
 
 static void on_settled(void *arg, relmq__row *row)
 {

@@ -215,7 +215,7 @@ Test(slow, one_connection_goes_to_each_exchange_in_turn)
 Test(slow, locked_rows_take_no_room)
 {
 	enum { ROWS = 5000 };
-	relmq_error err;
+	relmq__error err;
 	outbox_fill(&e, silent, 100000, ROWS, 0);
 	env_session(&e, &forgotten);
 	cr_assert_eq(relmq__db_runf(&forgotten, NULL, &err, "START TRANSACTION"), RELMQ_OK);

@@ -34,7 +34,7 @@ TestSuite(problem_probes, .init = start, .fini = stop, .timeout = 120);
 static void reader_gets(const char *right)
 {
 	char sql[200];
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	admin_sql(&e, "CREATE USER IF NOT EXISTS lock_reader IDENTIFIED BY 'reads'");
 	(void) snprintf(sql, sizeof(sql), "GRANT %s TO lock_reader", right);
 	admin_sql(&e, sql);
@@ -71,7 +71,7 @@ Test(problem_probes, an_account_that_only_reads_names_the_holder, QUICK)
 	cr_log_info("%s (%lld ms)", holder.text, (long long) (now_ms() - began));
 	cr_expect_eq(holder.connection, (uint64_t) connection);
 	int64_t listed = 0;
-	relmq_error err = RELMQ_ERROR_INIT;
+	relmq__error err = {};
 	relmq_code code = relmq__db_number(&reader, 0, &listed, &err,
 	    "SELECT MIN(p.id) FROM (%s) t JOIN information_schema.PROCESSLIST p"
 	    " ON p.id = t.trx_mysql_thread_id WHERE p.db = DATABASE()",

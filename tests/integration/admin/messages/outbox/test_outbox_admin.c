@@ -96,7 +96,7 @@ Test(outbox_admin, rows_are_changed_once_from_the_lowest)
 Test(outbox_admin, a_row_that_is_locked_is_not_changed)
 {
 	relmq__db locker;
-	relmq_error err;
+	relmq__error err;
 	row("failed", "", 2, 3);
 	row("other", "", 2, 3);
 	env_session(&e, &locker);

@@ -18,7 +18,7 @@ static relmq__db db;
 static relmq__buf out;
 static relmq__preview preview;
 static json_t *request;
-static relmq_error err;
+static relmq__error err;
 
 static const char *text(const char *name)
 {

@@ -1,4 +1,4 @@
-/* consumer/handlers/sql/instant.h - reads times as programs write them, and writes them in UTC. Knows no SQL.
+/* base/instant.h - reads times as programs write them, and writes them in UTC.
  *
  *   2026-05-06T07:08:09.123456789+08:00[Asia/Shanghai]     ISO 8601; each part behind the day may be missing
  *   2026-05-06 07:08:09.123 +0800 CST m=+0.5               Go's String()
@@ -9,8 +9,8 @@
  *
  * A time without an offset keeps its digits. A zone's name without an offset is refused, because CST names several
  * zones. */
-#ifndef RELMQ_CONSUMER_HANDLERS_SQL_INSTANT_H
-#define RELMQ_CONSUMER_HANDLERS_SQL_INSTANT_H
+#ifndef RELMQ_BASE_INSTANT_H
+#define RELMQ_BASE_INSTANT_H
 
 #include <stddef.h>
 #include <stdint.h>
@@ -19,10 +19,12 @@ enum { RELMQ__INSTANT_SIZE = 32, RELMQ__INSTANT_PLACES = 6 };
 
 typedef struct relmq__instant {
 	int64_t us;    /* since 1970; finer digits are cut */
-	int places;    /* digits behind the second's point, as written */
+	int places;    /* digits behind the second's point, as written, up to RELMQ__INSTANT_PLACES */
 	bool day_only; /* written without a time of day */
 	bool has_zone; /* written with an offset, or as UTC */
 	int offset_s;  /* of that zone, east of UTC */
+	int ns;        /* the first nine digits behind the point, of `digits` in all */
+	int digits;
 } relmq__instant;
 
 bool relmq__instant_read(relmq__instant *t, const char *text, size_t len);

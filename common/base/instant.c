@@ -1,5 +1,5 @@
-/* consumer/handlers/sql/instant.c - parses each form of a time into fields, and applies the offset. */
-#include "consumer/handlers/sql/instant.h"
+/* base/instant.c - parses each form of a time into fields, and applies the offset. */
+#include "base/instant.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -9,13 +9,13 @@
 
 #define DIGITS "0123456789"
 
-enum { TEXT_MAX = 127, MILLION = 1'000'000 };
+enum { TEXT_MAX = 127, NS_DIGITS = 9, MILLION = 1'000'000 };
 
 /* The text and the fields read so far. Each take function advances `at` over its part, and returns whether it is
  * there. */
 typedef struct reader {
 	const char *at;
-	int year, month, day, hour, minute, second, us, places, offset_s;
+	int year, month, day, hour, minute, second, ns, digits, places, offset_s;
 	bool has_clock, has_zone;
 } reader;
 
@@ -59,9 +59,10 @@ static bool take_fraction(reader *r)
 		return true;
 
 	size_t n = strspn(r->at, DIGITS);
-	for (size_t i = 0; i < RELMQ__INSTANT_PLACES; i++)
-		r->us = r->us * 10 + (i < n ? r->at[i] - '0' : 0);
-	r->places = n < RELMQ__INSTANT_PLACES ? (int) n : RELMQ__INSTANT_PLACES;
+	for (size_t i = 0; i < NS_DIGITS; i++)
+		r->ns = r->ns * 10 + (i < n ? r->at[i] - '0' : 0);
+	r->digits = (int) n;
+	r->places = relmq__min(r->digits, RELMQ__INSTANT_PLACES);
 	r->at += n;
 	return n > 0;
 }
@@ -146,7 +147,8 @@ bool relmq__instant_read(relmq__instant *t, const char *text, size_t len)
 
 	struct tm day = { .tm_year = r.year - 1900, .tm_mon = r.month - 1, .tm_mday = r.day };
 	int64_t seconds = (int64_t) timegm(&day) + r.hour * 3600 + r.minute * 60 + r.second - r.offset_s;
-	*t = (relmq__instant){ seconds * MILLION + r.us, r.places, !r.has_clock, r.has_zone, r.offset_s };
+	*t = (relmq__instant){ seconds * MILLION + r.ns / 1000, r.places, !r.has_clock, r.has_zone, r.offset_s, r.ns,
+		r.digits };
 
 	/* A day that does not exist shows by timegm() having moved it into another month. */
 	return *r.at == '\0' && day.tm_mon == r.month - 1 && day.tm_mday == r.day && r.hour < 24 && r.minute < 60 &&
