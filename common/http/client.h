@@ -7,7 +7,7 @@
 
 #include "settings/tls.h"
 
-enum { RELMQ__HTTP_SERVER_SIZE = 300, RELMQ__HTTP_FAILURE_SIZE = 160 };
+enum { RELMQ__HTTP_SERVER_SIZE = 300, RELMQ__HTTP_FAILURE_SIZE = 400 };
 
 /** Sets CURLOPT_<option>. A number must be a long. */
 #define RELMQ__HTTP_SET(easy, option, value) (curl_easy_setopt(easy, CURLOPT_##option, value) == CURLE_OK)

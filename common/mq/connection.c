@@ -23,6 +23,7 @@
 #include "settings/login.h"
 
 enum { LOGIN_BYTES = 1024 }; /* more than the login's frame takes without the password */
+enum { WHERE_SIZE = 640 };   /* for a host and a virtual host of 255 bytes each */
 enum { LOOK_MS = 250 };      /* between two looks at a connection's files */
 
 static struct timeval to_timeval(int64_t ms)
@@ -52,7 +53,7 @@ static const char *where(const relmq__conn *c, char *out, size_t size)
 
 relmq_code relmq__conn_fail_status(const relmq__conn *c, int status, const char *doing, relmq__error *err)
 {
-	char at[96];
+	char at[WHERE_SIZE];
 	const char *text = amqp_error_string2(status);
 	if (c->watched && atomic_load(&c->watch.fired))
 		text = "no progress within send_timeout; the socket was shut down";
@@ -92,7 +93,7 @@ bool relmq__conn_at_limit(const relmq__error *err)
 
 relmq_code relmq__conn_fail_reply(const relmq__conn *c, amqp_rpc_reply_t reply, const char *doing, relmq__error *err)
 {
-	char at[96];
+	char at[WHERE_SIZE];
 	char text[256];
 	int code = 0;
 	amqp_bytes_t reason = amqp_empty_bytes;
@@ -219,7 +220,7 @@ relmq_code relmq__conn_reopen_channel(relmq__conn *c, relmq__error *err)
 /* The error tells a bad certificate, a server without TLS and a closed port apart. */
 static relmq_code fail_connect(const relmq__conn *c, int status, relmq__error *err)
 {
-	char at[96];
+	char at[WHERE_SIZE];
 	const char *why = c->settings->tls.enabled ? relmq__tls_reason(status, c->tls.verdict) : NULL;
 	if (why == NULL && status == AMQP_STATUS_SOCKET_ERROR) /* rabbitmq-c loses the cause */
 		return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, status,

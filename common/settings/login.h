@@ -20,7 +20,7 @@ typedef struct relmq__login {
 	char *trimmed;    /* NULL: `password` is as it was given */
 	bool is_older;    /* the file's present password was refused, and `password` is an older one */
 	uint64_t id;      /* relmq__secret_id() */
-	char remark[112]; /* to follow the user's name in an error: "", or what is odd about the password */
+	char remark[400]; /* to follow the user's name in an error: "", or what is odd about the password */
 } relmq__login;
 
 /** Reads the password's file again, by the rule of settings/renewed.h. */

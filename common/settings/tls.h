@@ -7,9 +7,10 @@
 
 #include <relmq/error.h>
 
+#include "base/error.h"
 #include "settings/values.h"
 
-enum { RELMQ__TLS_TEXT_SIZE = 320 };
+enum { RELMQ__TLS_TEXT_SIZE = RELMQ__ERROR_TEXT_SIZE };
 
 /** Checks the TLS files at the start, so that a bad file does not first show at a reconnect. False: `why` names the key
  *  and the problem. An encrypted key is refused, because a daemon cannot ask for a passphrase. */

@@ -163,7 +163,7 @@ static const char *title(const step *s, char *out, size_t size)
 /* Did an outage or a conflict end the step's last statement? Then the step's verdict does not count. */
 static bool was_lost(relmq__db *db, const step *s, relmq__error *err)
 {
-	char doing[80];
+	char doing[300];
 	relmq__db_class class = relmq__db_classify(mysql_errno(db->mysql));
 	if (class != RELMQ__DB_RETRY_TX && !relmq__db_is_outage(class))
 		return relmq__db_lost_auto_increment(db, err);
@@ -184,7 +184,7 @@ static const char *word_of(relmq_verdict verdict)
 
 static relmq_code refuse(relmq__db *db, const step *s, relmq_verdict verdict, relmq__error *err)
 {
-	char doing[80];
+	char doing[300];
 
 	bool has_sql_error = db->mysql != NULL && mysql_errno(db->mysql) != 0;
 	if (has_sql_error && s->steps != NULL)

@@ -11,6 +11,7 @@
 #include <time.h>
 
 #include "base/error.h"
+#include "base/fit.h"
 #include "base/minmax.h"
 #include "base/utf8.h"
 #include "dlx/ladder/ladder.h"
@@ -93,16 +94,16 @@ static relmq_code check_body(const relmq__edit *e, const relmq__msg *m, amqp_byt
 	const char *other = body.len > 0 ? relmq__utf8_other_encoding(body.bytes, body.len) : NULL;
 
 	if (compression != NULL)
-		(void) snprintf(why, sizeof(why),
+		(void) relmq__fit_text(why, sizeof(why),
 		    "cannot be checked, because the message is compressed: compress it with %s too", compression);
 	else if (other != NULL)
-		(void) snprintf(why, sizeof(why), "is %s text: save it as UTF-8", other);
+		(void) relmq__fit_text(why, sizeof(why), "is %s text: save it as UTF-8", other);
 	else if (!is_text(body))
-		(void) snprintf(why, sizeof(why), "is no UTF-8 text: save it as UTF-8");
+		(void) relmq__fit_text(why, sizeof(why), "is no UTF-8 text: save it as UTF-8");
 	else if (first_of(without_bom(body)) == '\0')
-		(void) snprintf(why, sizeof(why), "is empty");
+		(void) relmq__fit_text(why, sizeof(why), "is empty");
 	else if (is_json(m) && !relmq__json_check(body.bytes, body.len, syntax, sizeof(syntax)))
-		(void) snprintf(why, sizeof(why), "is no JSON (%s)", syntax);
+		(void) relmq__fit_text(why, sizeof(why), "is no JSON (%s)", syntax);
 	else
 		return RELMQ_OK;
 	return relmq__fail(err, RELMQ_EINVAL, 0, "%s %s; %s sends it anyway", e->source, why, e->force);

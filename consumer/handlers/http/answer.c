@@ -19,9 +19,11 @@
 enum {
 	HEADERS_MAX = 256 << 10,
 	JSON_MAX = 64 << 20,
-	MEMBER_MAX = 1 << 20, /* of `emit` or `reply` */
-	DRAIN_MAX = 64 << 10, /* of an unneeded body: discarding this many bytes is cheaper than a new connection */
-	KEPT_MAX = 4 << 10    /* of the body's buffer, kept between two answers */
+	NO_JSON_MAX = 1 << 20, /* of a body that claims to be JSON, and begins otherwise */
+	BLANKS_MAX = 256,      /* searched for that beginning */
+	MEMBER_MAX = 1 << 20,  /* of `emit` or `reply` */
+	DRAIN_MAX = 64 << 10,  /* of an unneeded body: discarding this many bytes is cheaper than a new connection */
+	KEPT_MAX = 4 << 10     /* of the body's buffer, kept between two answers */
 };
 
 void relmq__http_answer_reset(relmq__http_answer *a)
@@ -105,6 +107,21 @@ bool relmq__http_answer_header(relmq__http_answer *a, const char *line, size_t n
 	return !a->too_much;
 }
 
+/* Behind a byte order mark and blanks. */
+static const char *first_byte(const char *text, size_t len)
+{
+	return relmq__json_skip_blanks(text + relmq__utf8_bom(text, len), text + len);
+}
+
+/* Whether the body so far is plain text that begins no object and no array. */
+static bool begins_otherwise(const relmq__http_answer *a)
+{
+	amqp_bytes_t encodings = amqp_cstring_bytes(a->encoding);
+	if (a->body.len == 0 || relmq__encoding_next(&encodings) != NULL)
+		return false;
+	return strchr("{[ \t\r\n", *first_byte(a->body.data, relmq__min(a->body.len, BLANKS_MAX))) == NULL;
+}
+
 bool relmq__http_answer_body(relmq__http_answer *a, const char *bytes, size_t n)
 {
 	bool is_read = is_good(a) && a->json;
@@ -114,7 +131,10 @@ bool relmq__http_answer_body(relmq__http_answer *a, const char *bytes, size_t n)
 
 	relmq__buf_add(&a->body, bytes, relmq__min(n, kept_max - a->body.len));
 	a->body_bytes += n;
-	a->enough = a->body_bytes > (is_read ? JSON_MAX : DRAIN_MAX);
+	if (is_read)
+		a->enough = a->body_bytes > JSON_MAX || (a->body_bytes > NO_JSON_MAX && begins_otherwise(a));
+	else
+		a->enough = a->body_bytes > DRAIN_MAX;
 	return !a->enough;
 }
 
@@ -123,7 +143,7 @@ bool relmq__http_answer_body(relmq__http_answer *a, const char *bytes, size_t n)
 static const char *json_text(const relmq__http_answer *a, relmq__buf *room, amqp_bytes_t *text)
 {
 	*text = (amqp_bytes_t){ a->body.len, a->body.data };
-	if (a->enough)
+	if (a->body_bytes > JSON_MAX)
 		return "is longer than 64 MiB";
 	if (a->body.failed)
 		return "does not fit into memory";
@@ -131,9 +151,8 @@ static const char *json_text(const relmq__http_answer *a, relmq__buf *room, amqp
 		return NULL;
 
 	const char *wrong = relmq__decompress(amqp_cstring_bytes(a->encoding), text, room);
-	const char *start = text->bytes, *end = start + text->len;
-	const char *first = relmq__json_skip_blanks(start + relmq__utf8_bom(start, text->len), end);
-	*text = (amqp_bytes_t){ (size_t) (end - first), (char *) first };
+	const char *first = first_byte(text->bytes, text->len);
+	*text = (amqp_bytes_t){ text->len - (size_t) (first - (const char *) text->bytes), (char *) first };
 	return wrong;
 }
 

@@ -22,7 +22,7 @@
 
 /* A check of the clock costs the server a statement. So it follows every eighth message while messages are quick. */
 enum { QUICK_US = 1000, QUICK_STRIDE = 8 };
-enum { NAME_SIZE = 120 }; /* of a statement, for people */
+enum { NAME_SIZE = 300 }; /* of a statement, for people */
 
 typedef relmq__sql_set statements;
 

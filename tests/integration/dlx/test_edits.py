@@ -30,11 +30,11 @@ class Edits(Parking):
                 file.write(start)
                 file.truncate(4 << 30)  # takes no room
             self.assertIn(reason, self.dlx("import", huge, status=1))
+        self.assertIn("NUL byte", self.dlx("import", "/dev/zero", status=1))
+        self.assertIn("512 MiB", self.dlx("replay", "--edit", huge, "order", status=1))
         for end, reason in (b"0]}", "more than 16 MiB beside"), (b"", "is no JSON"):
             huge.write_bytes(b'{"body": "", "a": [' + b"0," * 2**23 + end)
             self.assertIn(reason, self.dlx("import", huge, status=1))
-        self.assertIn("NUL byte", self.dlx("import", "/dev/zero", status=1))
-        self.assertIn("512 MiB", self.dlx("replay", "--edit", huge, "order", status=1))
 
     def test_an_endless_pipe_is_refused(self):
         for start, rest, reason in (("", "x", "more than 1 MiB"), ("", " ", "more than 1 MiB"), ("", "\n", "16 MiB"),

@@ -38,7 +38,7 @@ Test(error, every_code_has_a_name_and_a_text_of_its_own)
 Test(error, the_record_is_filled_whole_and_terminated)
 {
 	relmq__error err;
-	char longer[500];
+	char longer[2 * RELMQ__ERROR_TEXT_SIZE];
 	memset(&err, 0x5a, sizeof(err));
 	memset(longer, 'x', sizeof(longer));
 	longer[sizeof(longer) - 1] = '\0';

@@ -271,11 +271,11 @@ Test(config, a_syntax_error_quotes_nothing, .fini = scratch_remove)
 Test(config, long_words_lose_their_middle_in_the_record, .fini = scratch_remove)
 {
 	relmq__error err;
-	char file[300];
+	char file[RELMQ__ERROR_TEXT_SIZE];
 	memset(file, 'f', sizeof(file));
 	memcpy(file + sizeof(file) - 9, "/end.json", 10 - 1);
 	file[sizeof(file) - 1] = '\0';
-	(void) relmq__config_refuse(&err, file, "key: %0300d", 1);
+	(void) relmq__config_refuse(&err, file, "key: %01500d", 1);
 	cr_expect_eq(err.code, RELMQ_ECONFIG);
 	cr_expect_not_null(strstr(err.text, "f...f"), "%s", err.text);
 	cr_expect_not_null(strstr(err.text, "/end.jso: key: 000"), "%s", err.text);

@@ -2,7 +2,7 @@
 
 from tests.rig import KILLED
 
-from ..rights import DML, grants_by_table, grants_without_broker
+from tests.integration.admin.rights import DML, grants_by_table, grants_without_broker
 from .shop import HANDLER, Shop
 
 EVENTS = [{"exchange": "shop"}]

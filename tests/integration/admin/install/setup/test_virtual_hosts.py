@@ -2,7 +2,7 @@
 
 from tests.rig import ENV, manage, quick
 
-from ..rights import grants_by_table
+from tests.integration.admin.rights import grants_by_table
 from .two_hosts import NO_QUEUES, RECORD, ROWS, SAGAS, TwoHosts, queue
 
 PARTICIPANT = {"consumer": {"queues": [queue("charge"), queue("refund", undoes="charge")]}}

@@ -19,8 +19,8 @@ class Actions(Parking):
 
     def in_queue(self, *ids, reason="timeout", body="{}"):
         file = self.folder / "import"
-        file.write_text(json.dumps([{"id": i, "queue": "orders", "headers": {"x-relmq-reason": reason},
-                                     "body": body.replace("@", i)} for i in ids]))
+        file.write_text("\n".join(json.dumps({"id": i, "queue": "orders", "headers": {"x-relmq-reason": reason},
+                                              "body": body.replace("@", i)}) for i in ids))
         self.dlx("import", "--yes", file)
 
     def in_table(self, *ids, reason="timeout", body="{}"):
