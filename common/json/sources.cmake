@@ -1,5 +1,5 @@
 list(APPEND relmq_library_sources
-    common/json/digits.c
+    common/json/lenient.c
     common/json/nearest.c
     common/json/path.c
     common/json/place.c

@@ -159,13 +159,12 @@ static const char *json_text(const relmq__http_answer *a, relmq__buf *room, amqp
 /* Whether the bytes that have not come could hold `emit` or `reply`. */
 static bool may_lack_members(const relmq__http_answer *a)
 {
-	char why[80];
 	relmq__buf room = {};
 	amqp_bytes_t text;
 
 	bool may_lack = json_text(a, &room, &text) != NULL || text.len == 0;
 	if (!may_lack && *(const char *) text.bytes == '{')
-		may_lack = !relmq__json_check(text.bytes, text.len, why, sizeof(why));
+		may_lack = !relmq__json_is_closed(text.bytes, text.len);
 	relmq__buf_free(&room);
 	return may_lack;
 }

@@ -63,7 +63,8 @@ static relmq__call_end broke_off(const http_handler *h, const relmq__http_reques
 	if (result == CURLE_OPERATION_TIMEDOUT)
 		relmq_delivery_reason(d, "%s: no whole answer within %s", h->server, timeout);
 	else if (result == CURLE_OK)
-		relmq_delivery_reason(d, "%s: closes the connection within its answer", h->server);
+		relmq_delivery_reason(d, "%s: closes the connection within its answer%s", h->server,
+		    r->answer.encoding[0] != '\0' ? ", or the body is not what its Content-Encoding says" : "");
 	else if (r->answer.too_much)
 		relmq_delivery_reason(d, "%s: answers with headers without end", h->server);
 	else if (relmq__http_request_may_be_too_large(r, result))

@@ -58,7 +58,7 @@ static const answer answers[] = {
 	{ OK "Transfer-Encoding: chunked\r\n\r\nno chunk", false, RELMQ_DONE, "" },
 	{ OK "Content-Encoding: gzip\r\n" BODY, false, RELMQ_DONE, "" },
 	{ OK JSON "Content-Encoding: UTF-8\r\n\r\n{}", false, RELMQ_DONE, "" },
-	{ OK JSON "Content-Encoding: gzip\r\n\r\n{}", false, RELMQ_DONE, "" },
+	{ OK JSON "\r\n{\"a\":[NaN,\"}\xe9\"]} Warning", false, RELMQ_DONE, "" },
 	{ OK JSON "Content-Length: 9\r\n\r\n{}", false, RELMQ_DONE, "" },
 	{ OK JSON "Content-Length: 9\r\n\r\n[1,", false, RELMQ_DONE, "" },
 	{ OK JSON "Content-Length: 1\r\n\r\n{", false, RELMQ_DONE, "" },
@@ -67,6 +67,8 @@ static const answer answers[] = {
 	/* the end of the connection looks like the end of the answer, but an emit may be missing */
 	{ OK JSON, false, RELMQ_RETRY, "http://127.0.0.1:" },
 	{ OK JSON "\r\n{\"id\":1,\"em", false, RELMQ_RETRY, "closes the connection within its answer" },
+	{ OK JSON "\r\n{\"a\":{\"b\":\"}\"}", false, RELMQ_RETRY, "closes the connection within its answer" },
+	{ OK JSON "Content-Encoding: gzip\r\n\r\n{}", false, RELMQ_RETRY, "is not what its Content-Encoding says" },
 	{ "HTTP/1.1 422 No\r\nContent-Length: 9\r\n\r\nhalf", false, RELMQ_REJECT, "HTTP 422: half" },
 	/* a service that has shown that its bodies matter */
 	{ OK JSON "\r\n{\"emit\":[{\"routing_key\":\"a\"}]}", false, RELMQ_DONE, "" },
