@@ -12,6 +12,7 @@ cache=${XDG_CACHE_HOME:-$HOME/.cache}/relmq
 
 die() {
 	printf 'toolchain: %s\n' "$*" >&2
+	printf '%s\n' "$PATH" # or PATH=$(toolchain.sh) would leave a shell without one
 	exit 1
 }
 

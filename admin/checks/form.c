@@ -29,14 +29,21 @@ static size_t spell_number(relmq__check_value v, char *out)
 	return relmq__decimal_spell(&d, scale, out);
 }
 
-/* Of the forms that base/instant.h reads, only "2026-05-06" and "2026-05-06 07:08..." count. Others, such as 20260506,
- * may be ids. */
+/* Of the forms that base/instant.h reads, only "2026-05-06" and "2026-05-06 07:08:09.5+02:00" count. A form such as
+ * 20260506 may be an id, and that reader skips the words behind an offset, in which two texts may differ. */
 static bool is_spelled_as_time(const relmq__normal_form *form, relmq__check_value v)
 {
 	const size_t date_len = strlen("2026-05-06");
 	if (v.len < date_len || v.bytes[4] != '-' || v.bytes[7] != '-')
 		return false;
-	return v.len == date_len ? form->dates : v.len >= strlen("2026-05-06 07:08") && v.bytes[13] == ':';
+	if (v.len == date_len)
+		return form->dates;
+
+	bool has_clock =
+	    v.len >= strlen("2026-05-06 07:08") && strchr(" T", v.bytes[date_len]) != NULL && v.bytes[13] == ':';
+	for (size_t i = date_len + 1; has_clock && i < v.len; i++)
+		has_clock = strchr("0123456789:.+-Z", v.bytes[i]) != NULL;
+	return has_clock;
 }
 
 /* Returns the length, or 0 if the text is no time. */

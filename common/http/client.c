@@ -231,10 +231,13 @@ bool relmq__http2_is_sound(void)
 static time_t read_date(const char *value)
 {
 	relmq__instant t;
-	size_t len = strcspn(value, "\r\n");
+	size_t len = strcspn(value, ",\r\n"); /* the header may stand twice in one line */
+	while (len > 0 && value[len - 1] == ' ')
+		len--;
+
 	if (relmq__instant_read(&t, value, len) && t.has_zone)
 		return (time_t) (t.us / 1'000'000);
-	return curl_getdate(value, NULL); /* knows HTTP's obsolete forms */
+	return curl_getdate(value, NULL); /* knows all forms of HTTP */
 }
 
 /* Beyond the standard, services send a fraction, the unit, the header twice in one line, or seconds since 1970. */

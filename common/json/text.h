@@ -27,12 +27,9 @@ void relmq__json_unescape(relmq__buf *out, const char *string, size_t len);
 /** Does the decoded string equal `name`? */
 bool relmq__json_string_equals(const char *string, size_t len, const char *name, size_t name_len);
 
-/* --- lenient.c ------------------------------------------------------------------------------- */
+/* --- digits.c -------------------------------------------------------------------------------- */
 
-/* For text that is not checked. Recognizes only strings, numbers and brackets. */
-
-/** Whether the object or array with which `text` begins has its closing bracket, be the rest valid or not. */
-bool relmq__json_is_closed(const char *text, size_t n);
+/* Keeps the digits of numbers that a JSON parser would round. Recognizes only strings and numbers. */
 
 /** Does a 64-bit signed integer, or a double, hold all digits of this JSON number? */
 bool relmq__json_number_fits(const char *text, size_t n);

@@ -78,7 +78,10 @@ static bool explain(const relmq__input *input, char why[RELMQ__SELECT_WHY_SIZE])
 
 	if (parses || json_error_code(&e) == json_error_premature_end_of_input)
 		return !parses;
-	if (relmq__json_explain(input->record, input->len, &e))
+	if (json_error_code(&e) == json_error_end_of_input_expected)
+		(void) relmq__fit_text(
+		    why, RELMQ__SELECT_WHY_SIZE, "more follows the object: `jq -c .` puts each on its own line");
+	else if (relmq__json_explain(input->record, input->len, &e))
 		(void) relmq__fit_text(why, RELMQ__SELECT_WHY_SIZE, "%s", e.text);
 	return false;
 }

@@ -39,13 +39,14 @@ static amqp_bytes_t without_bom(amqp_bytes_t b)
 	return bom > 0 ? (amqp_bytes_t){ b.len - bom, (char *) b.bytes + bom } : b;
 }
 
-static bool is_text(amqp_bytes_t b)
+/* Text in UTF-8, or in a character set of one byte. */
+static bool is_plain(amqp_bytes_t b)
 {
 	const unsigned char *c = b.bytes;
 	for (size_t i = 0; i < b.len; i++)
 		if (c[i] < ' ' && !isspace(c[i]))
 			return false;
-	return relmq__utf8_ok(b.bytes, b.len);
+	return true;
 }
 
 /* The first byte that is no white space, or 0. */
@@ -78,7 +79,7 @@ static bool is_json(const relmq__msg *m)
 static amqp_bytes_t without_additions(const relmq__msg *m, amqp_bytes_t file)
 {
 	bool json = is_json(m);
-	if (!is_text(file) || (!json && !is_text(m->body)))
+	if (!is_plain(file) || (!json && !is_plain(m->body)))
 		return file;
 
 	if (ends_with(file, "\n") && !ends_with(m->body, "\n"))
@@ -98,7 +99,7 @@ static relmq_code check_body(const relmq__edit *e, const relmq__msg *m, amqp_byt
 		    "cannot be checked, because the message is compressed: compress it with %s too", compression);
 	else if (other != NULL)
 		(void) relmq__fit_text(why, sizeof(why), "is %s text: save it as UTF-8", other);
-	else if (!is_text(body))
+	else if (!relmq__utf8_ok(body.bytes, body.len))
 		(void) relmq__fit_text(why, sizeof(why), "is no UTF-8 text: save it as UTF-8");
 	else if (first_of(without_bom(body)) == '\0')
 		(void) relmq__fit_text(why, sizeof(why), "is empty");

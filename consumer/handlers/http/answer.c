@@ -13,29 +13,31 @@
 #include "consumer/delivery/saga_answer.h"
 #include "http/client.h"
 #include "mq/encoding.h"
-#include "json/path.h"
-#include "json/text.h"
 
 enum {
 	HEADERS_MAX = 256 << 10,
 	JSON_MAX = 64 << 20,
-	NO_JSON_MAX = 1 << 20, /* of a body that claims to be JSON, and begins otherwise */
-	BLANKS_MAX = 256,      /* searched for that beginning */
-	MEMBER_MAX = 1 << 20,  /* of `emit` or `reply` */
-	DRAIN_MAX = 64 << 10,  /* of an unneeded body: discarding this many bytes is cheaper than a new connection */
-	KEPT_MAX = 4 << 10     /* of the body's buffer, kept between two answers */
+	REST_MAX = 1 << 20,   /* of a JSON body in which no member can follow */
+	DRAIN_MAX = 64 << 10, /* of an unneeded body: discarding this many bytes is cheaper than a new connection */
+	KEPT_MAX = 4 << 10    /* of the body's buffer, kept between two answers */
 };
+
+enum { EMIT, REPLY };
+
+static const relmq__json_stream unread = { .members = { [EMIT].name = "\"emit\"", [REPLY].name = "\"reply\"" } };
 
 void relmq__http_answer_reset(relmq__http_answer *a)
 {
 	relmq__buf body = a->body;
 	relmq__buf_trim(&body, KEPT_MAX);
+	relmq__json_stream_free(&a->members);
 	*a = (relmq__http_answer){ .body = body };
 }
 
 void relmq__http_answer_free(relmq__http_answer *a)
 {
 	relmq__buf_free(&a->body);
+	relmq__json_stream_free(&a->members);
 }
 
 /* --- reading ---------------------------------------------------------------------------------- */
@@ -60,6 +62,7 @@ static void begin(relmq__http_answer *a, const char *line)
 	a->typed = a->json = false;
 	a->delimited = strncmp(line, "HTTP/1", strlen("HTTP/1")) != 0;
 	a->retry_after_ms = 0;
+	a->members = unread;
 	a->location[0] = a->encoding[0] = '\0';
 }
 
@@ -107,65 +110,62 @@ bool relmq__http_answer_header(relmq__http_answer *a, const char *line, size_t n
 	return !a->too_much;
 }
 
-/* Behind a byte order mark and blanks. */
-static const char *first_byte(const char *text, size_t len)
-{
-	return relmq__json_skip_blanks(text + relmq__utf8_bom(text, len), text + len);
-}
-
-/* Whether the body so far is plain text that begins no object and no array. */
-static bool begins_otherwise(const relmq__http_answer *a)
+static bool is_compressed(const relmq__http_answer *a)
 {
 	amqp_bytes_t encodings = amqp_cstring_bytes(a->encoding);
-	if (a->body.len == 0 || relmq__encoding_next(&encodings) != NULL)
-		return false;
-	return strchr("{[ \t\r\n", *first_byte(a->body.data, relmq__min(a->body.len, BLANKS_MAX))) == NULL;
+	return relmq__encoding_next(&encodings) != NULL;
 }
 
 bool relmq__http_answer_body(relmq__http_answer *a, const char *bytes, size_t n)
 {
-	bool is_read = is_good(a) && a->json;
-	size_t kept_max = is_good(a) ? 0 : RELMQ__REASON_MAX;
-	if (is_read)
-		kept_max = JSON_MAX;
+	size_t read_max = DRAIN_MAX;
+	if (!is_good(a)) {
+		relmq__buf_add(&a->body, bytes, relmq__min(n, RELMQ__REASON_MAX - a->body.len));
+	} else if (a->json && is_compressed(a)) {
+		relmq__buf_add(&a->body, bytes, n);
+		read_max = RELMQ__DECOMPRESSED_MAX;
+	} else if (a->json) {
+		relmq__json_stream_read(&a->members, bytes, n);
+		read_max = relmq__json_stream_is_open(&a->members) ? JSON_MAX : REST_MAX;
+	}
 
-	relmq__buf_add(&a->body, bytes, relmq__min(n, kept_max - a->body.len));
 	a->body_bytes += n;
-	if (is_read)
-		a->enough = a->body_bytes > JSON_MAX || (a->body_bytes > NO_JSON_MAX && begins_otherwise(a));
-	else
-		a->enough = a->body_bytes > DRAIN_MAX;
+	a->enough = a->body_bytes > read_max;
 	return !a->enough;
 }
 
-/* The body of a 2xx answer in JSON, decompressed into `room` if need be, from its first byte that is neither a byte
- * order mark nor a blank. Returns NULL, or what is wrong with the body. */
-static const char *json_text(const relmq__http_answer *a, relmq__buf *room, amqp_bytes_t *text)
+/* The members of a 2xx answer in JSON. Those of a compressed one are read now, into `room`, which the caller frees.
+ * Sets *wrong to NULL, or to what is wrong with the body. */
+static const relmq__json_stream *members_of(const relmq__http_answer *a, relmq__json_stream *room, const char **wrong)
 {
-	*text = (amqp_bytes_t){ a->body.len, a->body.data };
-	if (a->body_bytes > JSON_MAX)
-		return "is longer than 64 MiB";
-	if (a->body.failed)
-		return "does not fit into memory";
-	if (text->len == 0)
-		return NULL;
+	*room = unread;
+	*wrong = NULL;
+	if (!is_compressed(a) || a->body_bytes == 0) {
+		if (a->enough && relmq__json_stream_is_open(&a->members))
+			*wrong = "is longer than 64 MiB";
+		return &a->members;
+	}
 
-	const char *wrong = relmq__decompress(amqp_cstring_bytes(a->encoding), text, room);
-	const char *first = first_byte(text->bytes, text->len);
-	*text = (amqp_bytes_t){ text->len - (size_t) (first - (const char *) text->bytes), (char *) first };
-	return wrong;
+	relmq__buf plain = {};
+	amqp_bytes_t text = { a->body.len, a->body.data };
+	if (a->enough)
+		*wrong = "is compressed, and longer than 32 MiB";
+	else
+		*wrong = relmq__decompress(amqp_cstring_bytes(a->encoding), &text, &plain);
+
+	if (*wrong == NULL)
+		relmq__json_stream_read(room, text.bytes, text.len);
+	relmq__buf_free(&plain);
+	return room;
 }
 
 /* Whether the bytes that have not come could hold `emit` or `reply`. */
 static bool may_lack_members(const relmq__http_answer *a)
 {
-	relmq__buf room = {};
-	amqp_bytes_t text;
-
-	bool may_lack = json_text(a, &room, &text) != NULL || text.len == 0;
-	if (!may_lack && *(const char *) text.bytes == '{')
-		may_lack = !relmq__json_is_closed(text.bytes, text.len);
-	relmq__buf_free(&room);
+	relmq__json_stream room;
+	const char *wrong;
+	bool may_lack = relmq__json_stream_is_open(members_of(a, &room, &wrong));
+	relmq__json_stream_free(&room);
 	return may_lack;
 }
 
@@ -180,8 +180,7 @@ bool relmq__http_answer_suffices(const relmq__http_answer *a, bool interrupted)
 
 bool relmq__http_answer_is_whole(const relmq__http_answer *a, bool emits)
 {
-	const char *body = a->body.len > 0 ? a->body.data : "";
-	bool is_blank = strspn(body, " \t\r\n") == a->body.len;
+	bool is_blank = a->members.first == '\0' && a->body.len == 0;
 	bool has_its_end = a->in_body && (a->delimited || (is_blank && !emits));
 	return has_its_end || !is_good(a) || relmq__http_answer_suffices(a, emits);
 }
@@ -226,50 +225,32 @@ static void say(relmq_delivery *d, relmq_verdict verdict, const relmq__http_answ
 		relmq_delivery_reason(d, "HTTP %d%s%s", a->status, text[0] != '\0' ? ": " : "", text);
 }
 
-/* Parses the member `emit` or `reply` into *value, if the body has it. The rest of a body belongs to the service, and
- * its 2xx holds even if that is no JSON. So only a body that could have the member must be valid: one in which the name
- * occurs, and one that is no text, in which the name could hide. */
-static relmq_code read_member(amqp_bytes_t text, const char *name, json_t **value, relmq__error *err)
+/* Parses `emit` or `reply` into *value. Returns NULL, or what is wrong. */
+static const char *parse_member(const relmq__json_picked *m, json_t **value)
 {
-	char quoted[16], why[80];
-	size_t quoted_len = (size_t) snprintf(quoted, sizeof(quoted), "\"%s\"", name);
-	if (text.len == 0)
-		return RELMQ_OK;
-	if (memchr(text.bytes, '\0', text.len) != NULL)
-		return relmq__fail(
-		    err, RELMQ_EINVAL, 0, "is no UTF-8 text: if it is compressed, send Content-Encoding");
-	if (memmem(text.bytes, text.len, quoted, quoted_len) == NULL)
-		return RELMQ_OK;
-	if (!relmq__json_check(text.bytes, text.len, why, sizeof(why)))
-		return relmq__fail(err, RELMQ_EINVAL, 0, "cannot be read: %s", why);
-
-	relmq__json_value member =
-	    relmq__json_find(text.bytes, text.len, &(relmq__json_step){ name, strlen(name), 0 }, 1);
-	if (member.kind == RELMQ__JSON_MISSING)
-		return RELMQ_OK;
-	if (member.kind == RELMQ__JSON_TWICE)
-		return relmq__fail(err, RELMQ_EINVAL, 0, "has the member %s twice", name);
-	if (member.len > MEMBER_MAX)
-		return relmq__fail(err, RELMQ_EINVAL, 0, "has an emit or a reply of more than 1 MiB");
-
-	size_t quote = member.kind == RELMQ__JSON_STRING;
-	*value = json_loadb(member.text - quote, member.len + 2 * quote, JSON_ALLOW_NUL | JSON_DECODE_ANY, NULL);
-	return *value != NULL ? RELMQ_OK : relmq__fail(err, RELMQ_EINVAL, 0, "cannot be read in its member %s", name);
+	if (m->value.failed)
+		return "has an emit or a reply of more than 1 MiB";
+	if (m->value.len > 0)
+		*value = json_loadb(m->value.data, m->value.len, JSON_ALLOW_NUL | JSON_DECODE_ANY, NULL);
+	return m->is_stray || (m->value.len > 0 && *value == NULL) ? "cannot be read" : NULL;
 }
 
 static void read_json(relmq_delivery *d, const relmq__http_answer *a)
 {
 	relmq__error err;
-	relmq__buf room = {};
-	amqp_bytes_t text;
+	relmq__json_stream room;
+	const char *wrong;
 	json_t *list = NULL, *reply = NULL;
 
-	const char *wrong = json_text(a, &room, &text);
+	const relmq__json_stream *body = members_of(a, &room, &wrong);
+	if (wrong == NULL && body->has_nul)
+		wrong = "is no UTF-8 text: if it is compressed, send Content-Encoding";
+	if (wrong == NULL)
+		wrong = parse_member(&body->members[EMIT], &list);
+	if (wrong == NULL && d->saga.role == RELMQ__ROLE_COMMAND)
+		wrong = parse_member(&body->members[REPLY], &reply);
+
 	relmq_code code = wrong == NULL ? RELMQ_OK : relmq__fail(&err, RELMQ_EINVAL, 0, "%s", wrong);
-	if (code == RELMQ_OK)
-		code = read_member(text, "emit", &list, &err);
-	if (code == RELMQ_OK && d->saga.role == RELMQ__ROLE_COMMAND)
-		code = read_member(text, "reply", &reply, &err);
 	if (code == RELMQ_OK)
 		code = relmq__participant_take_reply(d, reply, &err);
 	if (code == RELMQ_OK)
@@ -284,7 +265,7 @@ static void read_json(relmq_delivery *d, const relmq__http_answer *a)
 
 	json_decref(list);
 	json_decref(reply);
-	relmq__buf_free(&room);
+	relmq__json_stream_free(&room);
 }
 
 /* Every request has an Idempotency-Key, so 409 says that an earlier request with this key is still running.

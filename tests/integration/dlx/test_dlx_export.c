@@ -200,6 +200,7 @@ Test(dlx_export, mistakes_are_named_with_their_line)
 	static const char *const cases[][2] = {
 		{ "[{\"body\":\"\"}]", "each line: convert it with `jq -c '.[]'`" },
 		{ "\n{\r\n\"body\":\"\"\r\n}", "each line: convert it with `jq -c .`" },
+		{ "{\"body\":\"\"}{}", "line 1: more follows the object" },
 		{ "\n{\"body\":\"\",}", "line 2: a trailing comma" },
 		{ "{\"body\":\"\"}\n// x\n", "line 2: a comment" },
 		{ "{\"body\":\"\"\n{\"Body\":\"\"}\n", "line 2: Body means nothing here; keys are in lower case" },

@@ -62,7 +62,7 @@ class Edits(Parking):
                 (b'{"order_id": 6', {"content_type": "application/octet-stream"}, {BROKEN: "is no JSON"}),
                 (b"six", {}, {"seven".encode("utf-16"): "is UTF-16 text"}),
                 (b"s\xe9", {"content_type": "text/plain; charset=iso-8859-1"}, {b"t\xe9": "is no UTF-8"}),
-                (b"\x08\x06", {}, {b"": "is empty", b"\x08\n": "is no UTF-8"}),
+                (b"\x08\x06", {}, {b"": "is empty", b"\x08\xff\n": "is no UTF-8"}),
                 (gzip.compress(OLD), GZIP, dict.fromkeys([NEW, PACKED], "is compressed: compress it with gzip")),
                 (zlib.compress(OLD), {"content_encoding": "deflate"}, {ends_in_newline: "with deflate"})]:
             with self.subTest(old=old, **properties):
@@ -80,11 +80,17 @@ class Edits(Parking):
                 (OLD.decode().encode("utf-16"), JSON, BOM + NEW + b"\n", NEW),
                 (b"[info] six\n", TEXT, BOM + b"[info] seven\n", b"[info] seven\n"),
                 (BOM + b"a;6", {"content_type": "text/csv"}, BOM + b"a;7\n", BOM + b"a;7"),
+                (b"\x0bMSH|A\x1c\r", {}, b"\x0bMSH|B\x1c\r", None),
                 (OLD + b"\n" + OLD, {"content_type": "application/x-ndjson"}, NEW + b"\n" + NEW, None)]:
             with self.subTest(old=old, file=file):
                 self.park("order", old, **properties)
                 self.edit(file)
                 self.assertEqual(self.take(), [body or file])
+
+    def test_a_forced_text_in_another_character_set_loses_the_editors_newline(self):
+        self.park("order", b"caf\xe9", content_type="text/plain; charset=iso-8859-1")
+        self.edit(b"caf\xe8\n", "--force")
+        self.assertEqual(self.take(), [b"caf\xe8"])
 
     def test_a_header_of_a_broken_message_can_be_changed(self):
         self.park("order", BROKEN, **JSON)

@@ -278,7 +278,8 @@ Test(http, retry_after_as_services_write_it)
 	static const struct {
 		const char *text;
 		int east_s;
-	} zones[] = { { ".000+01:00", 3600 }, { "Z", 0 }, { "-03:30", -12600 }, { " +0545", 20700 }, { "+02", 7200 } };
+	} zones[] = { { ".000+01:00", 3600 }, { "Z", 0 }, { "Z, 2026-01-01T00:00:00Z", 0 }, { "Z \r\n", 0 },
+		{ "-03:30", -12600 }, { " +0545", 20700 }, { "+02", 7200 } };
 	for (size_t i = 0; i < sizeof(zones) / sizeof(zones[0]); i++) {
 		time_t then = time(NULL) + zones[i].east_s + 190;
 		size_t len = strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S", gmtime(&then));
@@ -377,12 +378,11 @@ static const emit_case emits[] = {
 	{ "application/json", "{\"emit\":[{\"routing_key\":\"mail\",\"body\":\"hi\"}]}", RELMQ_DONE, true, "" },
 	{ "Application/JSON;charset=utf-8", "{\"emit\":[{\"routing_key\":\"mail\"}]}", RELMQ_DONE, true, "" },
 	{ "text/plain", "{\"emit\":[{\"routing_key\":\"mail\"}]}", RELMQ_DONE, false, "" },
-	{ "application/json", "\xef\xbb\xbf{\"emit\" : [{\"routing_key\":\"m,}\\\"\"}],\"b\":1}", RELMQ_DONE, true,
-	    "" },
-	{ "application/json", "{\"a\":NaN,\"b\":\"\xff\"}", RELMQ_DONE, false, "" },
-	{ "application/json", "{\"a\":NaN,\"emit\":[{\"routing_key\":\"m\"}]}", RELMQ_RETRY, false,
-	    "cannot be read: no JSON value (byte 5)" },
-	{ "application/json", "{\"emit\":[{\"routing_key\":\"m\"}],\"emit\":[]}", RELMQ_RETRY, false, "emit twice" },
+	{ "application/json", "\xef\xbb\xbf{\"a\":NaN,\"emit\" : [{\"routing_key\":\"m,}\\\"\"}],\"b\":\"\xff\"}",
+	    RELMQ_DONE, true, "" },
+	{ "application/json", "\n\xef\xbb\xbf\xef\xbb\xbf{\"a\":\"\\ud83d\",\"emit\":[{\"routing_key\":\"m\"}]}",
+	    RELMQ_DONE, true, "" },
+	{ "application/json", "{\"a\":NaN,\"b\":\"emit\"}", RELMQ_DONE, false, "" },
 	{ "application/json", "{\"a\":\"emit\",\"b\":{\"emit\":1},\"\\\"emit\":1e999}", RELMQ_DONE, false, "" },
 	{ "application/json", "Warning: x {\"emit\":[{\"routing_key\":\"m\"}]}", RELMQ_RETRY, false, "cannot be read" },
 	{ "application/json", "{\"a\":\"5\"\",\"emit\":[{\"routing_key\":\"m\"}]}", RELMQ_RETRY, false,
@@ -466,6 +466,7 @@ Test(http, emit_is_found_in_a_long_or_packed_body)
 	cr_assert_eq(compress(packed, &len, (const Bytef *) body.data, body.len), Z_OK);
 	expect_json("Content-Encoding: utf-8\r\n", body.data, body.len, "");
 	expect_json("Content-Encoding: gzip\r\n", body.data, body.len, "not compressed");
+	expect_json("A: b\r\n", "{\"emit\":[{\"routing_key\":\"m\"}]}", 31, ""); /* with its NUL */
 	expect_json("A: b\r\n", packed, len, "send Content-Encoding");
 	expect_json("Content-Encoding: deflate\r\n", packed, len, "");
 	expect_json("Content-Encoding: br\r\n", packed, len, "cannot be decompressed");

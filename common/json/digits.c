@@ -1,5 +1,4 @@
-/* json/lenient.c - walks through text that may be invalid JSON: finds its end, and quotes the numbers that have more
- * digits than a parser keeps. */
+/* json/digits.c - quotes the numbers that have more digits than a parser keeps. */
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -58,20 +57,6 @@ static const char *skip_string(const char *at, const char *end)
 		if (*at == '\\' && at + 1 < end)
 			at++;
 	return at < end ? at + 1 : end;
-}
-
-bool relmq__json_is_closed(const char *text, size_t n)
-{
-	long depth = 0;
-	for (const char *at = text, *end = text + n; at < end; at = *at == '"' ? skip_string(at, end) : at + 1) {
-		if (*at == '{' || *at == '[')
-			depth++;
-		if (*at == '}' || *at == ']')
-			depth--;
-		if (depth == 0)
-			return true;
-	}
-	return false;
 }
 
 /* Is the number a value? A number in place of a member name is invalid JSON, and quotes must not make that valid. */
