@@ -19,7 +19,7 @@ def sources() -> Iterator[tuple[str, str]]:
     for path in [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*")), *sorted((ROOT / "examples").rglob("*"))]:
         if path.suffix in SUFFIXES and "node_modules" not in path.parts:
             yield str(path.relative_to(ROOT)), path.read_text("utf-8")
-    for path in sorted((ROOT / "admin/health").glob("*.[ch]")):
+    for path in sorted((ROOT / "admin/health").rglob("*.[ch]")):
         commands = re.findall(r"mysql -e '(.*?)'", path.read_text("utf-8"))
         yield str(path.relative_to(ROOT)), "".join(f"```sql\n{sql}\n```\n" for sql in commands if "@" not in sql)
 

@@ -201,11 +201,6 @@ Test(consumer_outage, a_commit_without_an_answer)
 	put_numbered(&e, e.queue, 1, 10, 3, NULL);
 	consumer = consumer_start(&e, commit.fail);
 	EVENTUALLY(SOON_MS, hold_reached(&commit));
-	/* With "pass", the key scheduler leaves after its scan, so only the worker and the reporter remain. */
-	EVENTUALLY(SOON_MS, atomic_load(&door.callers) == 3 && atomic_load(&door.inside) == 2);
-	/* The proxy cuts the next answer of any session, so the reporter must have done its writing. */
-	EVENTUALLY(SOON_MS,
-	    env_number(&e, "SELECT COUNT(*) FROM relmq_consumer WHERE report LIKE '%%\"subscribed\":true%%'") == 1);
 	int64_t begun = effects_begun(&e);
 	gate_misbehave(&door, GATE_CUT_COMMIT);
 	hold_end(&commit);

@@ -14,8 +14,10 @@ enum { PAIRS = 16, TICK_MS = 20, SLOW_BYTES_A_MS = 3000, LONG_ANSWER = 8000 };
 /* fds[0] is the listener. Each client has two more: its own socket, and the socket to the server. */
 typedef struct gate_state {
 	struct pollfd fds[1 + 2 * PAIRS];
-	bool fresh[PAIRS];    /* the server has not said anything yet */
-	bool answered[PAIRS]; /* the server spoke last */
+	bool fresh[PAIRS];       /* the server has not said anything yet */
+	bool has_claimed[PAIRS]; /* the session has written a message's row, as a reporter never does */
+	bool is_doomed[PAIRS];   /* its next answer is lost */
+	bool answered[PAIRS];    /* the server spoke last */
 } gate_state;
 
 static struct sockaddr_in loopback(int64_t port)
@@ -58,6 +60,7 @@ static void admit(gate *g, gate_state *s)
 
 	atomic_fetch_add(&g->callers, 1);
 	s->fresh[pair] = true;
+	s->has_claimed[pair] = s->is_doomed[pair] = false;
 	s->fds[1 + 2 * pair].fd = caller;
 	s->fds[2 + 2 * pair].fd = server;
 }
@@ -88,21 +91,24 @@ static void spoil_option(char *bytes, size_t n, int fault)
 		bytes[OPTION] = OFF;
 }
 
-static bool pass_request(gate *g, int from, int to, bool *answered)
+static bool pass_request(gate *g, gate_state *s, int i)
 {
+	int from = s->fds[1 + 2 * i].fd, to = s->fds[2 + 2 * i].fd;
 	char bytes[65536];
 	ssize_t n = recv(from, bytes, sizeof(bytes), MSG_DONTWAIT);
 	size_t room = sizeof(g->heard) - g->heard_len;
 	if (n <= 0)
 		return false;
-	atomic_fetch_add(&g->trips, *answered);
-	*answered = false;
+	atomic_fetch_add(&g->trips, s->answered[i]);
+	s->answered[i] = false;
 	spoil_option(bytes, (size_t) n, atomic_load(&g->fault));
 	size_t kept = (size_t) n < room ? (size_t) n : room;
 	memcpy(g->heard + g->heard_len, bytes, kept);
 	g->heard_len += kept;
-	if (atomic_load(&g->fault) == GATE_CUT_COMMIT && memmem(bytes, (size_t) n, "COMMIT", 6) != NULL)
-		atomic_store(&g->fault, GATE_CUT);
+	int cuts = GATE_CUT_COMMIT;
+	s->has_claimed[i] |= memmem(bytes, (size_t) n, "INTO message_", strlen("INTO message_")) != NULL;
+	if (s->has_claimed[i] && memmem(bytes, (size_t) n, "COMMIT", strlen("COMMIT")) != NULL)
+		s->is_doomed[i] |= atomic_compare_exchange_strong(&g->fault, &cuts, GATE_FAIR);
 	if (atomic_load(&g->fault) == GATE_OLD)
 		make_old(bytes, (size_t) n);
 	if (atomic_load(&g->fault) == GATE_SLOW) {
@@ -143,10 +149,10 @@ static void serve(gate *g, gate_state *s, int i)
 	struct pollfd *pair = &s->fds[1 + 2 * i];
 	bool ok = atomic_load(&g->open);
 	if (ok && pair[0].fd >= 0 && pair[0].revents != 0)
-		ok = pass_request(g, pair[0].fd, pair[1].fd, &s->answered[i]);
+		ok = pass_request(g, s, i);
 	if (ok && pair[1].fd >= 0 && pair[1].revents != 0) {
 		s->answered[i] = true;
-		ok = pass_answer(g, pair[1].fd, pair[0].fd, &s->fresh[i]);
+		ok = !s->is_doomed[i] && pass_answer(g, pair[1].fd, pair[0].fd, &s->fresh[i]);
 	}
 	if (!ok)
 		hang_up(s, i);

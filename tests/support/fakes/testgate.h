@@ -15,7 +15,7 @@ typedef enum gate_fault {
 	GATE_SLOW,       /* the server gets 3 MB a second at most */
 	GATE_CUT,        /* loses the next answer and its connection, once */
 	GATE_STRIP_TLS,  /* removes the TLS capability from a database's greeting */
-	GATE_CUT_COMMIT, /* becomes GATE_CUT when a COMMIT passes */
+	GATE_CUT_COMMIT, /* loses the answer to a worker's next COMMIT and its connection, once */
 	GATE_OLD,        /* turns JSON_TABLE into JSON_TUBLE, to act like an old database */
 	GATE_HALF,       /* passes half of a long answer, and loses the connection */
 	GATE_NO_OPTION,  /* makes the command that switches multi-statements an unknown one */

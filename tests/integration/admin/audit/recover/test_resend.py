@@ -2,10 +2,10 @@
 
 import json
 
+from tests.integration.admin.audit.rounds.test_audit import EVENTS, MISSING, Audited
 from tests.rig import ENV, manage
 
 from .shop import Shop
-from .test_audit import EVENTS, MISSING, Audited
 
 NOTE = {"kind": "sql", "statements": ["INSERT INTO got VALUES (:queue, :payload.n, :exchange, :routing_key)"]}
 
