@@ -89,6 +89,7 @@ static bool is_service_link(const char *name, const char *value)
 /* The variable's value; NULL if it is unset or empty, or is Kubernetes' link to a Service. */
 static const char *value_of(const variable *v)
 {
+	assert(v != NULL);
 	const char *value = getenv(v->name);
 	return value == NULL || value[0] == '\0' || is_service_link(v->name, value) ? NULL : value;
 }
@@ -209,7 +210,7 @@ void relmq__variables_show(const relmq__settings *s, const relmq__sources *from,
 
 bool relmq__variables_ask_for_json(const relmq__sources *from)
 {
-	const char *format = value_of(&(variable){ .name = "RELMQ_LOG_FORMAT" });
+	const char *format = value_of(find("RELMQ_LOG_FORMAT"));
 	if (format == NULL)
 		format = json_string_value(in_file(from, "log.format"));
 	return format != NULL && strncmp(format, "json", 4) == 0;

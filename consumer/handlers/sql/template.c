@@ -198,7 +198,7 @@ static relmq_code find_end(const char *sql, const char **end, relmq__error *err)
 {
 	const char *text_end = sql + strlen(sql);
 	relmq__sql_token first = { RELMQ__SQL_END, sql, 0 };
-	*end = NULL;
+	*end = text_end;
 
 	for (const char *at = sql; at < text_end;) {
 		relmq__sql_token t = relmq__sql_next(at, text_end);
@@ -214,7 +214,7 @@ static relmq_code find_end(const char *sql, const char **end, relmq__error *err)
 		if (t.kind == RELMQ__SQL_BLANK)
 			continue;
 
-		if (*end != NULL)
+		if (*end != text_end)
 			return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 			    "only one statement in a text, but after ';' comes: %.*s", excerpt_bytes(t.at), t.at);
 		if (relmq__sql_is(t, ';'))
@@ -225,8 +225,6 @@ static relmq_code find_end(const char *sql, const char **end, relmq__error *err)
 
 	if (first.kind == RELMQ__SQL_END)
 		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL, "the statement is empty");
-	if (*end == NULL)
-		*end = text_end;
 	return check_first_word(first, err);
 }
 
@@ -450,7 +448,7 @@ static relmq_code parse(relmq__sql_template *t, const char *sql, bool repeats, r
 	if (t->sql == NULL)
 		return relmq__fail_nomem(err);
 
-	const char *end = t->sql;
+	const char *end;
 	relmq_code code = find_end(t->sql, &end, err);
 	if (code == RELMQ_OK)
 		code = cut(t, end, err);
