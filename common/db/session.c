@@ -418,6 +418,7 @@ static relmq_code log_in_with_any(relmq__db *db, relmq__error *err)
 	relmq_code code = log_in(db, &login, in_cleartext, err);
 
 	while (code != RELMQ_OK && is_refused(db->mysql) && relmq__login_next(&login)) {
+		RELMQ_FAIL_POINT("db.login_refused");
 		relmq__db_close(db);
 		db->class = RELMQ__DB_OK;
 		code = log_in(db, &login, in_cleartext, err);

@@ -23,6 +23,26 @@ static bool refuses_all(const relmq__mysql_settings *s)
 	return code == RELMQ_EDB && err.native == ER_ACCESS_DENIED_ERROR;
 }
 
+/* The account may get the new password between the two logins of a check, and then refuses both. So where the former
+ * password has worked until now, the new one is tried once more, alone. */
+static bool is_refused(const relmq__mysql_settings *s, const relmq__login *login, uint64_t hash)
+{
+	static _Atomic uint64_t awaited; /* the hash of a password whose last check has let some login in */
+
+	if (!refuses_all(s)) {
+		atomic_store(&awaited, hash);
+		return false;
+	}
+	if (atomic_exchange(&awaited, 0) != hash)
+		return true;
+
+	relmq__mysql_settings alone = *s;
+	alone.password = (char *) login->password;
+	alone.password_file = NULL;
+	alone.credential = NULL;
+	return refuses_all(&alone);
+}
+
 /* A server may lock the account after a few refused logins in a row. So a password is not tried again after a check in
  * which no login has worked. */
 static void check_database_password(const relmq__mysql_settings *s)
@@ -36,7 +56,7 @@ static void check_database_password(const relmq__mysql_settings *s)
 	if (relmq__login_has_worked(&login)) {
 		atomic_store(&refused, 0);
 		relmq__login_note_success(&login); /* a wrong file may have been put back */
-	} else if (hash == atomic_load(&refused) || refuses_all(s)) {
+	} else if (hash == atomic_load(&refused) || is_refused(s, &login, hash)) {
 		atomic_store(&refused, hash);
 		relmq__login_note_refusal(&login);
 	}

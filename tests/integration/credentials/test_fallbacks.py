@@ -47,10 +47,10 @@ class Running(Case):
     def set_broker_password(self, password):
         manage("PUT", f"users/{self.name}", {"password": password, "tags": ""})
 
-    def launch(self, *command):
+    def launch(self, *command, fail=OFTEN):
         env = {name: value for name, value in self.env.items() if not re.fullmatch("RELMQ_.*_(USER|PASSWORD)", name)}
         self.env, everybodys = env, self.env
-        daemon = self.start(*command, config=self.own, fail=OFTEN)
+        daemon = self.start(*command, config=self.own, fail=fail)
         self.env = everybodys
         return daemon
 
@@ -83,6 +83,19 @@ class Running(Case):
         self.sql(f"ALTER USER {self.name} IDENTIFIED BY 'second'")
         self.shows_none()
         self.stop(*daemons)
+
+    def test_the_account_gets_its_new_password_between_two_logins(self):
+        hold = self.folder / "hold"
+        consumer = self.launch("relmq-consumer", fail=f"{OFTEN},db.login_refused=hold:{hold}@0")
+        self.until_logged(consumer, "consuming")
+        self.save("mysql", "second")
+        self.shows("former-password", "so the former one stays in use")
+
+        hold.touch()
+        self.until(lambda: hold.stat().st_size > 0)
+        self.sql(f"ALTER USER {self.name} IDENTIFIED BY 'second'")
+        hold.unlink()
+        self.shows_none()
 
     def test_a_mistyped_password_is_not_tried_until_the_account_is_locked(self):
         proxy = self.enterContext(Recorder(self.config["mysql"]["port"]))

@@ -51,7 +51,7 @@ class EachStatement(Failing):
             self.assertIn((self.waiting(), [json.loads(line)["id"] for line in lines]), ends, said)
 
     def test_import(self):
-        self.saved.write_text(json.dumps([{"id": i, "queue": "orders", "body": i} for i in ABC]))
+        self.saved.write_text("\n".join(json.dumps({"id": i, "queue": "orders", "body": i}) for i in ABC))
         for done, said in self.runs("import", "--yes", self.saved, parked=[]):
             self.assertEqual(self.waiting(), ABC if done.returncode == 0 else [], said)
             self.assertEqual("3 message(s) imported" in done.stdout, done.returncode == 0, said)

@@ -103,7 +103,7 @@ class Commands(Rows, NoBroker):
 
     @gate
     def test_a_message_that_is_parked_again_before_the_mark_gets_a_row_of_its_own(self):
-        saved = self.new_file(json.dumps({"id": "a", "queue": "orders", "body": "a"}))
+        saved = self.new_file(json.dumps({"id": "a", "queue": "orders", "body": "a"}) + "\n")
         self.dlx("import", "--yes", saved)
         self.dlx("replay", "--yes", fail="append.committed=kill", status=KILLED)
         self.dlx("import", "--yes", self.new_file(2 * saved.read_text()))
