@@ -1,5 +1,6 @@
 /* order.c PORT USER DATABASE - calls place_order() of an example. Exit status 1: place_order() has failed. */
 #include <mysql.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 
