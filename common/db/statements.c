@@ -12,11 +12,11 @@ static const char *summary(const char *sql, size_t len, char *out, size_t size)
 {
 	static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_.` ";
 	size_t n = 0;
-	while (n < len && n + 1 < size && sql[n] != '\0' && strchr(plain, sql[n]) != NULL)
+	while (n < len && n < size && sql[n] != '\0' && strchr(plain, sql[n]) != NULL)
 		n++;
 
-	bool is_inside_word = n < len && n + 1 == size && sql[n] != ' ';
-	while (is_inside_word && n > 0 && sql[n - 1] != ' ')
+	bool is_too_long = n == size;
+	while (is_too_long && n > 0 && sql[n - 1] != ' ')
 		n--;
 	while (n > 0 && sql[n - 1] == ' ')
 		n--;

@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "base/error.h"
+#include "base/fit.h"
 #include "base/uuid.h"
 #include "consumer/handlers/callback.h"
 #include "consumer/transaction/step.h"
@@ -91,7 +92,7 @@ relmq_verdict relmq_test_deliver(
 	}
 
 	if (reason != NULL)
-		(void) snprintf(reason, RELMQ_REASON_SIZE, "%s", d != NULL ? d->reason : err.text);
+		(void) relmq__fit_text(reason, RELMQ_REASON_SIZE, "%s", d != NULL ? d->reason : err.text);
 
 	relmq__delivery_free(d);
 	relmq__buf_free(&steps.sql);

@@ -43,6 +43,8 @@ def configure(folder, status=0):
 def built():
     folder = Path(unittest.enterModuleContext(tempfile.TemporaryDirectory()))
     provide(folder, *HEADERS, "sys/queue.h")
+    # musl before 1.2.5 declares basename() in two ways, which contradict each other in C23.
+    (folder / "include/libgen.h").write_text("char *dirname(char *);\n")
     configure(folder)
     run("cmake", "--build", folder, "--target", "relmq_shared", *PROGRAMS, timeout=1000)
     run("musl-gcc", "-shared", "-fPIC", "-fno-builtin", "-o", folder / "names.so", HERE / "musl/glibc_names.c")

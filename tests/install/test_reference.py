@@ -73,8 +73,10 @@ class Installed(Project):
         tools = self.folder / "tools"
         tools.mkdir()
         for program in Path("/usr/bin").iterdir():
-            if program.name != "doxygen":
+            if program.name not in ("doxygen", "cc", "cmake"):
                 (tools / program.name).symlink_to(program)
+        for name in "cc", "cmake":  # those of the build, which may be newer than Debian's
+            (tools / name).symlink_to(shutil.which(name))
         self.env["PATH"] = str(tools)
         self.install("-DCMAKE_IGNORE_PATH=/usr/bin;/bin;/usr/local/bin")
         self.assertIn("include/relmq/outbox.h", files(self.folder / "prefix"))

@@ -11,7 +11,7 @@ enum { RELMQ__QUEUE_NAME_SIZE = 256 };
 /** A retry tier is a queue in which 0.7.0 let retries wait for the delay `tier`. It may still have messages. */
 static inline void relmq__ladder_tier_name(char out[RELMQ__QUEUE_NAME_SIZE], const char *queue, const char *tier)
 {
-	(void) snprintf(out, RELMQ__QUEUE_NAME_SIZE, "%s.retry.%s", queue, tier);
+	(void) snprintf(out, RELMQ__QUEUE_NAME_SIZE, "%.224s.retry.%.24s", queue, tier);
 }
 
 static inline void relmq__ladder_parked_name(char out[RELMQ__QUEUE_NAME_SIZE], const char *queue)
