@@ -24,7 +24,7 @@ enum {
 
 enum { EMIT, REPLY };
 
-static const relmq__json_stream unread = { .members = { [EMIT].name = "\"emit\"", [REPLY].name = "\"reply\"" } };
+static const relmq__json_stream unread = { .members = { [EMIT].name = "emit", [REPLY].name = "reply" } };
 
 void relmq__http_answer_reset(relmq__http_answer *a)
 {
@@ -180,7 +180,7 @@ bool relmq__http_answer_suffices(const relmq__http_answer *a, bool interrupted)
 
 bool relmq__http_answer_is_whole(const relmq__http_answer *a, bool emits)
 {
-	bool is_blank = a->members.first == '\0' && a->body.len == 0;
+	bool is_blank = relmq__json_stream_is_blank(&a->members) && a->body.len == 0;
 	bool has_its_end = a->in_body && (a->delimited || (is_blank && !emits));
 	return has_its_end || !is_good(a) || relmq__http_answer_suffices(a, emits);
 }
@@ -225,14 +225,43 @@ static void say(relmq_delivery *d, relmq_verdict verdict, const relmq__http_answ
 		relmq_delivery_reason(d, "HTTP %d%s%s", a->status, text[0] != '\0' ? ": " : "", text);
 }
 
-/* Parses `emit` or `reply` into *value. Returns NULL, or what is wrong. */
-static const char *parse_member(const relmq__json_picked *m, json_t **value)
+/* Parses `emit` or `reply` into *value, which stays NULL if the answer lacks that member. */
+static relmq_code parse_member(const relmq__json_picked *m, json_t **value, relmq__error *err)
 {
 	if (m->value.failed)
-		return "has an emit or a reply of more than 1 MiB";
-	if (m->value.len > 0)
-		*value = json_loadb(m->value.data, m->value.len, JSON_ALLOW_NUL | JSON_DECODE_ANY, NULL);
-	return m->is_stray || (m->value.len > 0 && *value == NULL) ? "cannot be read" : NULL;
+		return relmq__fail(err, RELMQ_EINVAL, 0, "has more than 1 MiB in %s", m->name);
+	if (m->value.len == 0)
+		return RELMQ_OK;
+
+	*value = json_loadb(m->value.data, m->value.len, JSON_ALLOW_NUL | JSON_DECODE_ANY, NULL);
+	return *value != NULL ? RELMQ_OK : relmq__fail(err, RELMQ_EINVAL, 0, "cannot be read: %s is invalid", m->name);
+}
+
+/* `wrong` is that of members_of(). */
+static relmq_code take_members(relmq_delivery *d, const relmq__json_stream *body, const char *wrong, relmq__error *err)
+{
+	if (wrong != NULL)
+		return relmq__fail(err, RELMQ_EINVAL, 0, "%s", wrong);
+	if (body->fault != NULL)
+		return relmq__fail(err, RELMQ_EINVAL, 0,
+		    "cannot be read at byte %zu: %s; send valid JSON in UTF-8, and if it is compressed, send Content-Encoding",
+		    body->offset, body->fault);
+	if (relmq__json_stream_is_open(body) && !relmq__json_stream_is_blank(body))
+		return relmq__fail(
+		    err, RELMQ_EINVAL, 0, "cannot be read: it ends too early, at byte %zu", body->offset);
+
+	json_t *list = NULL, *reply = NULL;
+	relmq_code code = parse_member(&body->members[EMIT], &list, err);
+	if (code == RELMQ_OK && d->saga.role == RELMQ__ROLE_COMMAND)
+		code = parse_member(&body->members[REPLY], &reply, err);
+	if (code == RELMQ_OK)
+		code = relmq__participant_take_reply(d, reply, err);
+	if (code == RELMQ_OK)
+		code = relmq__delivery_take_emit(d, list, err);
+
+	json_decref(list);
+	json_decref(reply);
+	return code;
 }
 
 static void read_json(relmq_delivery *d, const relmq__http_answer *a)
@@ -240,31 +269,15 @@ static void read_json(relmq_delivery *d, const relmq__http_answer *a)
 	relmq__error err;
 	relmq__json_stream room;
 	const char *wrong;
-	json_t *list = NULL, *reply = NULL;
-
 	const relmq__json_stream *body = members_of(a, &room, &wrong);
-	if (wrong == NULL && body->has_nul)
-		wrong = "is no UTF-8 text: if it is compressed, send Content-Encoding";
-	if (wrong == NULL)
-		wrong = parse_member(&body->members[EMIT], &list);
-	if (wrong == NULL && d->saga.role == RELMQ__ROLE_COMMAND)
-		wrong = parse_member(&body->members[REPLY], &reply);
-
-	relmq_code code = wrong == NULL ? RELMQ_OK : relmq__fail(&err, RELMQ_EINVAL, 0, "%s", wrong);
-	if (code == RELMQ_OK)
-		code = relmq__participant_take_reply(d, reply, &err);
-	if (code == RELMQ_OK)
-		code = relmq__delivery_take_emit(d, list, &err);
 
 	/* The server has done its work, but the messages to emit may be incomplete. Repeating the request is better than
 	 * losing them. */
-	if (code != RELMQ_OK) {
+	if (take_members(d, body, wrong, &err) != RELMQ_OK) {
 		relmq__delivery_answer(d, RELMQ_RETRY);
 		relmq_delivery_reason(d, "HTTP %d, but its JSON %s", a->status, err.text);
 	}
 
-	json_decref(list);
-	json_decref(reply);
 	relmq__json_stream_free(&room);
 }
 

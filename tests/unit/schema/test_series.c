@@ -16,7 +16,7 @@ static void expect_files(const relmq__migrations *series, const char *pattern)
 	for (int i = 0; i < series->count; i++) {
 		const relmq__migration *m = &series->items[i];
 		cr_expect_eq(m->version, i + 1);
-		cr_expect_eq(atoi(m->name), i + 1);
+		cr_expect_eq(strtol(m->name, NULL, 10), i + 1);
 		cr_expect_str_eq(m->name, strrchr(files.gl_pathv[i], '/') + 1);
 
 		FILE *file = fopen(files.gl_pathv[i], "r");
