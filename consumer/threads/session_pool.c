@@ -37,6 +37,15 @@ bool relmq__session_pool_rotates(const relmq__session_pool *pool, int64_t now_ms
 	return is_within(atomic_load(&pool->released_ms), RESERVED_MS, now_ms);
 }
 
+/* The workers that have their own session, and wait for a second one. */
+static size_t count_half_served(const relmq__session_pool *pool)
+{
+	size_t count = 0;
+	for (const relmq__worker *w = pool->workers; w < pool->workers + pool->worker_count; w++)
+		count += !atomic_load(&w->lacks_session) && atomic_load(&w->lacks_second);
+	return count;
+}
+
 int64_t relmq__session_wait_ms(
     const relmq__session_slot *slot, const relmq__session_pool *pool, bool has_work, int64_t now_ms)
 {
@@ -44,8 +53,18 @@ int64_t relmq__session_wait_ms(
 		return 0;
 	if (!has_work && is_within(atomic_load(&pool->requested_ms), RESERVED_MS, now_ms))
 		return IDLE_RETRY_MS;
-	int64_t wait_ms = slot->refused_ms + (has_work ? BUSY_RETRY_MS : IDLE_RETRY_MS) - now_ms;
-	return relmq__max(wait_ms, 0);
+
+	/* A released session goes first to a worker that needs a second one. If any thread could take it, the sessions
+	 * would go round, and no worker would ever have both. */
+	int64_t at_ms = slot->refused_ms + (has_work ? BUSY_RETRY_MS : IDLE_RETRY_MS);
+	if (count_half_served(pool) > 0)
+		at_ms = relmq__max(at_ms, atomic_load(&pool->released_ms) + HANDOVER_MS);
+	return relmq__max(at_ms - now_ms, 0);
+}
+
+int64_t relmq__session_second_wait_ms(const relmq__session_slot *slot, int64_t now_ms)
+{
+	return slot->refused_ms == 0 ? 0 : relmq__max(slot->refused_ms + BUSY_RETRY_MS - now_ms, 0);
 }
 
 /* Clears the open request for a session. Any other thread that still waits will ask again. */
@@ -153,21 +172,13 @@ static void set_waiting(relmq__session_pool *pool, bool *waiting, bool now)
 	*waiting = now;
 }
 
-static bool some_worker_can_work(const relmq__session_pool *pool)
-{
-	size_t half_served = 0;
-	for (size_t i = 0; i < pool->worker_count; i++)
-		half_served +=
-		    !atomic_load(&pool->workers[i].lacks_session) && atomic_load(&pool->workers[i].lacks_second);
-	return atomic_load(&pool->workers_up) > half_served;
-}
-
 bool relmq__session_pool_open(
     relmq__session_pool *pool, relmq__db *db, relmq__session_slot *slot, relmq__outage *outage, bool *waiting)
 {
 	relmq__error err;
 
-	if (db->mysql != NULL && !some_worker_can_work(pool) &&
+	bool some_worker_can_work = atomic_load(&pool->workers_up) > count_half_served(pool);
+	if (db->mysql != NULL && !some_worker_can_work &&
 	    relmq__session_should_release(slot, pool, true, relmq__now_ms()))
 		relmq__db_close(db);
 	relmq__db_close_if_dropped(db);

@@ -54,6 +54,8 @@ bool relmq__session_pool_rotates(const relmq__session_pool *pool, int64_t now_ms
 /** The time until the thread may try to open its session; 0: now. */
 int64_t relmq__session_wait_ms(
     const relmq__session_slot *slot, const relmq__session_pool *pool, bool has_work, int64_t now_ms);
+/** The same for a worker's second session, which its steps need. */
+int64_t relmq__session_second_wait_ms(const relmq__session_slot *slot, int64_t now_ms);
 void relmq__session_opened(relmq__session_slot *slot, relmq__session_pool *pool, int64_t now_ms);
 /** Call outside a transaction. True: close the session now, for a thread that asked. One request closes one session. */
 bool relmq__session_should_release(relmq__session_slot *slot, relmq__session_pool *pool, bool has_work, int64_t now_ms);

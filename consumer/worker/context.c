@@ -233,7 +233,7 @@ static void open_for_steps(relmq__worker_context *w)
 
 	bool lacks = w->needs_two && second->mysql == NULL && w->queue.count > 0;
 	set_lacks_second(w, lacks);
-	if (!lacks || relmq__session_wait_ms(&w->second_slot, e->sessions, true, relmq__now_ms()) > 0)
+	if (!lacks || relmq__session_second_wait_ms(&w->second_slot, relmq__now_ms()) > 0)
 		return;
 
 	second->hosts = w->db.hosts;
@@ -243,6 +243,7 @@ static void open_for_steps(relmq__worker_context *w)
 		return;
 	}
 
+	set_lacks_second(w, false);
 	relmq__session_opened(&w->slot, e->sessions, relmq__now_ms());
 	relmq__worker_queue_end_backoffs(&w->queue);
 	w->work_outage.retry_at_ms = 0;

@@ -116,6 +116,8 @@ void relmq__worker_db_failed(relmq__worker_context *w, relmq_delivery *d, int64_
 		note_lock(w, d, err);
 	else if (d->worker.passed != w->passed && may_be_caused_by_message(w, err))
 		d->worker.db_failures++;
+	else if (relmq__db_too_many_sessions(err) && d->worker.db_failures == 0)
+		d->worker.db_failures = 1; /* so that its backoff ends when the worker gets the session */
 	d->worker.passed = w->passed;
 
 	if (!conflict)

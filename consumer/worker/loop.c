@@ -257,6 +257,8 @@ static int64_t rest_ms(const relmq__worker_context *w)
 	else if (w->queue.count > 0)
 		wait = relmq__min(wait, relmq__worker_queue_due_ms(&w->queue) - relmq__now_ms());
 
+	if (up && w->needs_two && atomic_load(&w->self->lacks_second))
+		wait = relmq__min(wait, relmq__session_second_wait_ms(&w->second_slot, relmq__now_ms()));
 	if (up && outage == 0 && does_upkeep(w))
 		wait = relmq__min(wait, relmq__upkeep_wait_ms(&w->upkeep));
 	return wait;
