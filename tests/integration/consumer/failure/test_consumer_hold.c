@@ -290,7 +290,7 @@ Test(consumer_hold, locked_lists_keep_no_other_key)
 		char id[16];
 		(void) snprintf(id, sizeof(id), "m-%06d", 101 + i);
 		put(&e, e.queue, &(note){ .id = id, .key = "free" }, 1);
-		EVENTUALLY(7000, effects(&e) == i + 1);
+		EVENTUALLY(SOON_MS, effects(&e) == i + 1); /* the locks stay, so a starved message never runs */
 	}
 	cr_assert_eq(waiting(), KEYS);
 	cr_assert_eq(relmq__db_runf(&person, NULL, &err, "ROLLBACK"), RELMQ_OK);
