@@ -22,9 +22,11 @@ enum {
 	KEPT_MAX = 4 << 10    /* of the body's buffer, kept between two answers */
 };
 
-enum { EMIT, REPLY };
+enum { EMIT, REPLY, VERDICT };
 
-static const relmq__json_stream unread = { .members = { [EMIT].name = "emit", [REPLY].name = "reply" } };
+static const relmq__json_stream unread = {
+	.members = { [EMIT].name = "emit", [REPLY].name = "reply", [VERDICT].name = "verdict" }
+};
 
 void relmq__http_answer_reset(relmq__http_answer *a)
 {
@@ -127,6 +129,8 @@ bool relmq__http_answer_body(relmq__http_answer *a, const char *bytes, size_t n)
 	} else if (a->json) {
 		relmq__json_stream_read(&a->members, bytes, n);
 		read_max = relmq__json_stream_is_open(&a->members) ? JSON_MAX : REST_MAX;
+	} else if (!is_compressed(a)) { /* see read_other_type() */
+		relmq__json_stream_read(&a->members, bytes, n);
 	}
 
 	a->body_bytes += n;
@@ -237,6 +241,22 @@ static relmq_code parse_member(const relmq__json_picked *m, json_t **value, relm
 	return *value != NULL ? RELMQ_OK : relmq__fail(err, RELMQ_EINVAL, 0, "cannot be read: %s is invalid", m->name);
 }
 
+/* A program that was an `exec` handler may still answer with a verdict. Only the status counts here, so any verdict but
+ * "done" contradicts a 2xx answer. */
+static relmq_code check_verdict(const relmq__json_stream *body, relmq__error *err)
+{
+	json_t *verdict = NULL;
+	relmq_code code = parse_member(&body->members[VERDICT], &verdict, err);
+	bool agrees = verdict == NULL || json_is_null(verdict) ||
+	    (json_string_length(verdict) == strlen("done") && strcmp(json_string_value(verdict), "done") == 0);
+	json_decref(verdict);
+
+	if (code != RELMQ_OK || agrees)
+		return code;
+	return relmq__fail(err, RELMQ_EINVAL, 0,
+	    "has another verdict than \"done\": answer a failure with the status 500 or 422, or rename that member");
+}
+
 /* `wrong` is that of members_of(). */
 static relmq_code take_members(relmq_delivery *d, const relmq__json_stream *body, const char *wrong, relmq__error *err)
 {
@@ -251,7 +271,9 @@ static relmq_code take_members(relmq_delivery *d, const relmq__json_stream *body
 		    err, RELMQ_EINVAL, 0, "cannot be read: it ends too early, at byte %zu", body->offset);
 
 	json_t *list = NULL, *reply = NULL;
-	relmq_code code = parse_member(&body->members[EMIT], &list, err);
+	relmq_code code = check_verdict(body, err);
+	if (code == RELMQ_OK)
+		code = parse_member(&body->members[EMIT], &list, err);
 	if (code == RELMQ_OK && d->saga.role == RELMQ__ROLE_COMMAND)
 		code = parse_member(&body->members[REPLY], &reply, err);
 	if (code == RELMQ_OK)
@@ -281,6 +303,37 @@ static void read_json(relmq_delivery *d, const relmq__http_answer *a)
 	relmq__json_stream_free(&room);
 }
 
+/* Whether the member is there, and is neither null nor an empty list. */
+static bool says_something(const relmq__json_picked *m)
+{
+	relmq__error ignored;
+	json_t *value = NULL;
+	if (parse_member(m, &value, &ignored) != RELMQ_OK)
+		return true;
+
+	bool is_empty = value == NULL || json_is_null(value) || (json_is_array(value) && json_array_size(value) == 0);
+	json_decref(value);
+	return !is_empty;
+}
+
+/* Many frameworks send JSON as text/plain or text/html unless they are told otherwise. Such a body is not obeyed. But
+ * if it begins as an object with one of relmq's members, the service has meant more than "done". */
+static void read_other_type(relmq_delivery *d, const relmq__http_answer *a)
+{
+	relmq__error err;
+	const relmq__json_picked *members = a->members.members;
+	bool has_reply = d->saga.role == RELMQ__ROLE_COMMAND && says_something(&members[REPLY]);
+
+	if (check_verdict(&a->members, &err) != RELMQ_OK)
+		relmq_delivery_reason(d, "HTTP %d, but its JSON %s", a->status, err.text);
+	else if (has_reply || says_something(&members[EMIT]))
+		relmq_delivery_reason(
+		    d, "HTTP %d, but an answer with emit or reply needs Content-Type: application/json", a->status);
+	else
+		return;
+	relmq__delivery_answer(d, RELMQ_RETRY);
+}
+
 /* Every request has an Idempotency-Key, so 409 says that an earlier request with this key is still running.
  * 422, which says that the key was used for another payload, is final. */
 static bool is_final_refusal(int status)
@@ -297,6 +350,8 @@ void relmq__http_answer_apply(const relmq__http_answer *a, relmq_delivery *d)
 		relmq__delivery_answer(d, RELMQ_DONE);
 		if (a->json)
 			read_json(d, a);
+		else
+			read_other_type(d, a);
 	} else if (is_final_refusal(status)) {
 		say(d, RELMQ_REJECT, a);
 	} else {

@@ -1,7 +1,8 @@
 /* consumer/handlers/http/answer.h - reads an HTTP server's answer, keeps only the needed parts, and derives the
  * outcome. This file knows no connection.
  *
- *   2xx                      DONE; the messages of `emit` in a JSON body are sent too (emit.h)
+ *   2xx                      DONE; the messages of `emit` in a JSON body are sent too (emit.h). RETRY if the
+ *                            body cannot be read, or has another verdict.
  *   408, 409, 425, 429, 5xx  RETRY, not before the time of Retry-After
  *   other 4xx                REJECT
  *   3xx, invalid status      RETRY: the address is wrong, or another service answers there
@@ -25,7 +26,7 @@ typedef struct relmq__http_answer {
 	char location[RELMQ__HTTP_LOCATION_SIZE];
 	size_t header_bytes, body_bytes; /* received so far */
 	relmq__buf body;            /* a 2xx answer in JSON that is compressed, or the beginning of a failure's body */
-	relmq__json_stream members; /* `emit` and `reply` of a 2xx answer in JSON that is not compressed */
+	relmq__json_stream members; /* of a 2xx answer that is not compressed */
 	bool enough;                /* reading stopped within the body, because the rest is not needed or too long */
 	bool too_much;              /* reading stopped at the headers' limit */
 } relmq__http_answer;
