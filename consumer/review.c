@@ -6,6 +6,7 @@
 
 #include "base/fit.h"
 #include "consumer/delivery/identity.h"
+#include "consumer/delivery/once_per.h"
 #include "consumer/handlers/sql/sql.h"
 #include "consumer/handlers/sql/statement.h"
 #include "program/program.h"
@@ -98,18 +99,15 @@ static void review_handler(const review *r, const relmq__handler_settings *h)
 		}
 }
 
-/* Several paths look like one value of several parts. Meant that way, they would drop messages that are no repeats. */
 static void review_once_per(const review *r)
 {
 	relmq__error err = {};
-	relmq__source entity = { 0 };
+	relmq__once_per once_per;
 
-	if (relmq__identity_parse_entity(&entity, r->queue->once_per, &err) != RELMQ_OK)
+	if (relmq__once_per_parse(&once_per, r->queue, &err) != RELMQ_OK)
 		remark(r, RELMQ_LOG_ERROR, "once_per", "", err.text);
-	else if (entity.next != NULL)
-		remark(r, RELMQ_LOG_WARN, "once_per", "",
-		    "once_per takes only the first of its paths that a message has, and does not combine them;"
-		    " for a value of several parts, let the producer send it as one");
+	else if (relmq__once_per_parse_compare(&once_per, r->queue, &err) != RELMQ_OK)
+		remark(r, RELMQ_LOG_ERROR, "compare", "", err.text);
 }
 
 static void review_side(relmq__config_notes *notes, size_t index, const char *side, const char *sql)
@@ -157,11 +155,6 @@ void relmq__consumer_review(const relmq__settings *s, relmq__config_notes *notes
 			remark(&r, RELMQ_LOG_ERROR, "handler.type_from", "", err.text);
 		review_handler(&r, &q->handler);
 	}
-}
-
-void relmq__consumer_warn_of_keys(const relmq__consumer_queue *q)
-{
-	review_once_per(&(review){ .queue = q });
 }
 
 relmq_code relmq__consumer_prepare(

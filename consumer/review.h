@@ -6,11 +6,9 @@
 #include "db/session.h"
 #include "settings/config.h"
 
-/** Adds an error to `notes` for each mistake, and a warning for a parameter inside quotes or in JSON_TABLE,
- *  and for a once_per with several paths. Contacts no server. */
+/** Adds an error to `notes` for each mistake, and a warning for a parameter inside quotes or in JSON_TABLE. Contacts no
+ *  server. */
 void relmq__consumer_review(const relmq__settings *s, relmq__config_notes *notes);
-/** For `relmq setup`: prints the warnings about the queue's own keys. */
-void relmq__consumer_warn_of_keys(const relmq__consumer_queue *q);
 /** Has the server prepare the statements of an sql handler, as a consumer does at its start. RELMQ_ECONFIG names the
  *  first statement that the server refuses. For `relmq setup`: also prints the warnings about the statements. */
 [[nodiscard]] relmq_code relmq__consumer_prepare(

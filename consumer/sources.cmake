@@ -10,11 +10,13 @@ list(APPEND relmq_library_sources
     consumer/delivery/attempt.c
     consumer/delivery/bodies.c
     consumer/delivery/cloudevent.c
+    consumer/delivery/conflict.c
     consumer/delivery/crashes.c
     consumer/delivery/delivery.c
     consumer/delivery/delivery_api.c
     consumer/delivery/emit.c
     consumer/delivery/identity.c
+    consumer/delivery/once_per.c
     consumer/delivery/saga_answer.c
     consumer/delivery/state.c
     consumer/engine/engine.c

@@ -47,7 +47,6 @@ static void copy_thresholds(relmq__alerts_settings *to, const relmq__alerts_sett
 	to->rows_locked_ms = from->rows_locked_ms;
 	to->message_stuck_ms = from->message_stuck_ms;
 	to->keys_held_ms = from->keys_held_ms;
-	to->ids_reused_ms = from->ids_reused_ms;
 	to->parked_messages = from->parked_messages;
 	to->retrying_messages = from->retrying_messages;
 	to->retrying_percent = from->retrying_percent;

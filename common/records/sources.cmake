@@ -8,6 +8,7 @@ list(APPEND relmq_library_sources
     common/records/homes/vhost.c
     common/records/losses/heartbeat.c
     common/records/losses/loss.c
+    common/records/message/conflict.c
     common/records/message/envelope.c
     common/records/message/inbox.c
     common/records/message/reason.c

@@ -136,6 +136,9 @@ static const relmq__migration additions[] = {
 	{ 35, "0035_upgrade.sql", (const char[]){
 #embed "additions/0035_upgrade.sql" suffix(, 0)
 	} },
+	{ 36, "0036_compare.sql", (const char[]){
+#embed "additions/0036_compare.sql" suffix(, 0)
+	} },
 };
 /* clang-format on */
 

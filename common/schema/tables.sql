@@ -231,7 +231,7 @@ CREATE TABLE IF NOT EXISTS message_inbox (
 	created_at TIMESTAMP(6) NOT NULL DEFAULT CURRENT_TIMESTAMP(6),
 	-- The time of completion, from which the retention counts. In a PROCESSING row, the last start.
 	processed_at TIMESTAMP(6) NULL DEFAULT (CASE WHEN state = 1 THEN CURRENT_TIMESTAMP(6) END),
-	-- Of the payload that claimed this id, so that a consumer notices an id that is used for another payload.
+	-- Of the payload that claimed this id, so that a consumer parks another payload with the same id.
 	payload_hash BIGINT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	-- With once_per: no handler has run, because the message with this id had done the same step for the entity.
 	duplicate_of VARBINARY(255) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
@@ -340,6 +340,8 @@ CREATE TABLE IF NOT EXISTS message_step (
 	once_per_hash INT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	-- As in message_inbox.
 	business_key_hash BIGINT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
+	-- Of the values that the queue's `compare` names. NULL: only a message with the same payload is a repeat.
+	compare_hash BIGINT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	PRIMARY KEY (consumer, entity, step),
 	KEY created_at (consumer, created_at),
 	CONSTRAINT step_consumer_1_to_255_bytes CHECK (OCTET_LENGTH(consumer) BETWEEN 1 AND 255),

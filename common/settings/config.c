@@ -109,7 +109,8 @@ static relmq_code read_lines(reader *r, const relmq__config_key *k, json_t *line
 		return relmq__fail_nomem(r->err);
 	if (count < json_array_size(lines) || joined.len == 0 || !in_range(k, (int64_t) joined.len))
 		return relmq__config_refuse(r->err, place(r, NULL),
-		    "%s: the lines must be strings, of 1 to %lld bytes together", r->path, (long long) k->max);
+		    "%s: the %s must be strings, of 1 to %lld bytes together", r->path,
+		    (k->flags & RELMQ__CONFIG_PARTS) != 0 ? "parts" : "lines", (long long) k->max);
 	return RELMQ_OK;
 }
 
@@ -131,7 +132,7 @@ static relmq_code place_path(reader *r, const char *text, char **at)
 
 static relmq_code read_string(reader *r, const relmq__config_key *k, json_t *value, char **at)
 {
-	if ((k->flags & RELMQ__CONFIG_LINES) != 0 && json_is_array(value))
+	if ((k->flags & (RELMQ__CONFIG_LINES | RELMQ__CONFIG_PARTS)) != 0 && json_is_array(value))
 		return read_lines(r, k, value, at);
 
 	const char *text = text_of(value);

@@ -33,6 +33,23 @@ static bool is_hidden(const relmq__config_key *k, const char *text)
 	return (k->flags & RELMQ__CONFIG_HIDDEN) != 0 && text != NULL && text[0] != '\0';
 }
 
+static void show_string(const relmq__config_key *k, const char *text, relmq__buf *out)
+{
+	bool has_parts = (k->flags & RELMQ__CONFIG_PARTS) != 0 && text != NULL && strchr(text, '\n') != NULL;
+	if (!has_parts) {
+		show_text(is_hidden(k, text) ? hidden : text, out);
+		return;
+	}
+
+	relmq__buf_adds(out, "[");
+	for (const char *end; (end = strchr(text, '\n')) != NULL; text = end + 1) {
+		relmq__buf_add_json(out, text, (size_t) (end - text));
+		relmq__buf_adds(out, ", ");
+	}
+	show_text(text, out);
+	relmq__buf_adds(out, "]");
+}
+
 static void show_secret(const char *text, relmq__buf *out)
 {
 	show_text(text != NULL && text[0] != '\0' ? hidden : none, out);
@@ -118,7 +135,7 @@ static void show_value(const relmq__config_key *k, const char *at, unsigned dept
 	case RELMQ__CONFIG_STRING:
 	case RELMQ__CONFIG_PATH:
 	case RELMQ__CONFIG_DURATION_TEXT:
-		show_text(is_hidden(k, *(char *const *) value) ? hidden : *(char *const *) value, out);
+		show_string(k, *(char *const *) value, out);
 		break;
 	case RELMQ__CONFIG_SECRET:
 		show_secret(*(char *const *) value, out);

@@ -142,7 +142,7 @@ static void add_range(relmq__buf *b, const char *least, const char *most, const 
 
 static void add_text(relmq__buf *b, const relmq__config_key *k)
 {
-	bool lines = (k->flags & RELMQ__CONFIG_LINES) != 0;
+	bool lines = (k->flags & (RELMQ__CONFIG_LINES | RELMQ__CONFIG_PARTS)) != 0;
 
 	relmq__json_raw(b, "type", lines ? "[\"string\",\"array\"]" : "\"string\"");
 	add_range(b, "minLength", "maxLength", k);

@@ -26,7 +26,8 @@ enum {                                   /* flags */
 	RELMQ__CONFIG_OR_TEXT = 16,      /* OBJECT of a STRING and CHOICEs: may be written as the STRING alone */
 	RELMQ__CONFIG_LINES = 32,        /* STRING: may be written as a list of lines */
 	RELMQ__CONFIG_CODE = 64,         /* STRING: SQL or a program's argument, in which ${NAME} is no mistake */
-	RELMQ__CONFIG_LATE = 128         /* if absent, a LIST stays empty and a CHOICE -1, for the caller to fill */
+	RELMQ__CONFIG_LATE = 128,        /* if absent, a LIST stays empty and a CHOICE -1, for the caller to fill */
+	RELMQ__CONFIG_PARTS = 256        /* STRING: may be written as a list of parts, which become its lines */
 };
 
 typedef struct relmq__config_key {

@@ -111,6 +111,8 @@ static const char *const consumer_counts[] = { "one", "all", NULL };
 
 static const relmq__config_key tier_item = { .type = RELMQ__CONFIG_DURATION_TEXT, .min = 1, .max = 30 * DAY };
 
+static const relmq__config_key compared_item = { .type = RELMQ__CONFIG_STRING, .min = 1, .max = 1024 };
+
 static const char *const work_queues[] = { "own", "foreign", NULL };
 
 /* The keys of a ladder, which an entry of consumer.queues and one of dlx.queues both have. */
@@ -141,14 +143,20 @@ const relmq__config_key relmq__consumer_queue_keys[] = {
 	            "correlation_id or routing_key. A message that lacks the value is parked. "
 	            "queue: all messages run in one order, whatever their keys; empty: messages without a key run in "
 	            "any order" },
-	{ "once_per", TEXT(consumer_queue, once_per), .fallback = "", .max = 1024,
+	{ "once_per", TEXT(consumer_queue, once_per), .fallback = "", .max = RELMQ__ONCE_PER_TEXT_MAX,
+	    .flags = RELMQ__CONFIG_PARTS,
 	    WHEN_SAFE("in each updated process; it does not know the values of earlier messages"),
-	    .help =
-	        "Where to read the value, such as an order's number, for which each type of message takes effect "
-	        "only once, even under a new id: business_key, header.NAME, payload.path.to[0].field, "
-	        "correlation_id or routing_key. Of several paths with commas between, only the first that a message "
-	        "has counts. A message that lacks the value is parked; empty: only a message with a known id is a "
-	        "duplicate" },
+	    .help = "Where to read the value, such as an order's number, for which each type of message takes effect "
+	            "only once, even under a new id: business_key, header.NAME, payload.path.to[0].field, "
+	            "correlation_id or routing_key. A list of up to 8 of those is one value of several parts. Paths "
+	            "with commas between are alternatives. A message is parked if it lacks the value, or if two "
+	            "alternatives differ; empty: only a message with a known id is a duplicate" },
+	{ "compare", LIST(consumer_queue, compare, char **, compare_count), .fallback = "payload",
+	    .max = RELMQ__COMPARE_MAX, .sub = &compared_item,
+	    WHEN_SAFE("in each updated process; the repeat of an earlier message may then be parked as a conflict"),
+	    .help = "With once_per, the values that must be equal in a repeat, each as payload.path.to[0].field. A "
+	            "message in which one differs is parked as a conflict. payload: the whole payload; an empty "
+	            "list: every repeat is dropped, whatever its payload" },
 	{ "max_attempts", INT(consumer_queue, max_attempts), .fallback = "5", .min = 1, .max = 1000, HARMLESS,
 	    .help = "Number of failed attempts after which a message is parked. For only one call, also set "
 	            "outage_limit to 0s" },

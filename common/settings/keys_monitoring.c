@@ -49,9 +49,6 @@ const relmq__config_key relmq__alerts_keys[] = {
 	            "queue-paused and other problems wait this long too" },
 	{ "keys_held", DURATION(alerts_settings, keys_held_ms), .fallback = "5m", .min = 0, .max = 30 * DAY,
 	    .help = "keys-held: how long a message may wait behind a held key" },
-	{ "ids_reused", DURATION(alerts_settings, ids_reused_ms), .fallback = "1d", .min = 0, .max = 30 * DAY,
-	    .help = "ids-reused: how long the problem is reported after a message was dropped because its id was "
-	            "reused; 0s: never report it" },
 	{ "parked_messages", INT(alerts_settings, parked_messages), .fallback = "1", .min = 1, .max = 1'000'000,
 	    .help = "parked: minimum number of parked messages of a queue" },
 	{ "window", DURATION(alerts_settings, window_ms), .fallback = "5m", .min = 100, .max = 60 * MINUTE,

@@ -16,6 +16,7 @@ static const struct {
 	{ "defaults", "0.5", OLD_DEFAULTS },
 	{ "indexes", NULL,
 	    "remove it; setup adds the indexes that are needed, and `relmq migrate --indexes all` the others" },
+	{ "ids_reused", NULL, "remove it; a message that reuses an id is parked, which the problem `parked` reports" },
 	{ "retry", NULL, "remove it; every retry waits in message_deferred, for the delays of tiers" },
 	{ "keyed_priority", "warn",
 	    "remove the key, which keeps each key's order, or write \"keep\" to send priorities" },

@@ -174,12 +174,16 @@ typedef enum relmq__isolation_level {
 	RELMQ__LEVEL_READ_UNCOMMITTED /* no choice of the key, but a server may have it */
 } relmq__isolation_level;
 
+enum { RELMQ__ONCE_PER_TEXT_MAX = 1024, RELMQ__COMPARE_MAX = 16 };
+
 typedef struct relmq__consumer_queue {
 	char *queue;
 	char *name;     /* in message_inbox; never "" after loading */
 	char *id_from;  /* see consumer/delivery/identity.h; "": nowhere */
 	char *key_from; /* see consumer/delivery/identity.h; NULL or "": nowhere */
-	char *once_per; /* see consumer/delivery/identity.h; NULL or "": only a message's id makes a duplicate */
+	char *once_per; /* one part on each line: see consumer/delivery/once_per.h; NULL or "": the queue has none */
+	char **compare;
+	size_t compare_count;
 	int64_t max_attempts;
 	int64_t handler_timeout_ms; /* for the answer to one message, or to one SQL statement */
 	int64_t outage_limit_ms;
@@ -267,7 +271,7 @@ typedef struct relmq__alerts_settings {
 	const char *url_credential, *secret_credential; /* like mysql.credential */
 	int64_t timeout_ms, retry_delay_ms;
 	/* Thresholds of the rules. */
-	int64_t rows_old_ms, rows_locked_ms, message_stuck_ms, keys_held_ms, ids_reused_ms;
+	int64_t rows_old_ms, rows_locked_ms, message_stuck_ms, keys_held_ms;
 	int64_t window_ms; /* of retrying and latency */
 	int64_t retrying_messages, retrying_percent;
 	int64_t latency_ms, latency_messages, latency_percent;

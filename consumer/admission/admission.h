@@ -34,8 +34,6 @@ typedef struct relmq__participant {
 /* Decides whether a repair goes to its handler. The claim of the original is committed first, so no kind of handler has
  * to know of a second id. admin/checks/repair/README.md has the rules. Knows no thread. */
 
-/** Is the message a repair that stands in for other messages? */
-bool relmq__is_repair(const relmq_delivery *d);
 /** Call after the look for a delivery's step of once_per. No repair is a duplicate by its step: it finds that step
  *  unfinished, or moves to REJECT with a reason. */
 void relmq__repair_judge_step(relmq_delivery *d);

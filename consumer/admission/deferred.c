@@ -9,6 +9,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/minmax.h"
+#include "consumer/delivery/conflict.h"
 #include "consumer/inbox/hashes.h"
 #include "consumer/inbox/inbox.h"
 #include "db/list.h"
@@ -96,6 +97,7 @@ static void add_row(relmq__deferred *deferred, const relmq_delivery *d, int64_t 
 		.body = { len, in_file ? copy : d->msg->body.bytes },
 		.props = &d->msg->props,
 		.due_in_ms = due_in_ms,
+		.is_other_payload = d->deferral.is_other_payload,
 		.tries = &tries };
 
 	bool has_body = !in_file;
@@ -108,9 +110,9 @@ static void add_row(relmq__deferred *deferred, const relmq_delivery *d, int64_t 
 	free(copy);
 }
 
-/* Reads the payload hashes of the existing rows that some deliveries were copies of. Such a delivery does not count as
- * overtaken, because the row has kept its message's place. */
-static relmq_code read_hashes(relmq__deferred *deferred, relmq_delivery *const *ds, size_t n, relmq__error *err)
+/* Finds the deliveries that were copies of existing rows. Such a delivery does not count as overtaken, because the row
+ * has kept its message's place. */
+static relmq_code note_copies(relmq__deferred *deferred, relmq_delivery *const *ds, size_t n, relmq__error *err)
 {
 	MYSQL_RES *res = NULL;
 	relmq__buf_reset(&deferred->sql);
@@ -118,9 +120,8 @@ static relmq_code read_hashes(relmq__deferred *deferred, relmq_delivery *const *
 	for (size_t i = 0; i < n; i++) {
 		amqp_bytes_t id = relmq__delivery_id_bytes(ds[i]);
 		relmq__buf_addf(&deferred->sql,
-		    "%sSELECT %zu, " RELMQ__PAYLOAD_HASH_SQL " FROM message_deferred"
-		    " WHERE copies > 0 AND consumer = ",
-		    i > 0 ? " UNION ALL " : "", i);
+		    "%sSELECT %zu FROM message_deferred WHERE copies > 0 AND consumer = ", i > 0 ? " UNION ALL " : "",
+		    i);
 		relmq__sql_bytes(&deferred->sql, ds[i]->consumer, strlen(ds[i]->consumer));
 		relmq__buf_adds(&deferred->sql, " AND msg_id = ");
 		relmq__sql_bytes(&deferred->sql, id.bytes, id.len);
@@ -129,10 +130,8 @@ static relmq_code read_hashes(relmq__deferred *deferred, relmq_delivery *const *
 	relmq_code code = relmq__db_ask(deferred->db, &deferred->sql, &res, err);
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		size_t i = strtoul(row[0], NULL, 10);
-		if (i >= n)
-			continue;
-		ds[i]->inbox.known_hash = relmq__hash_read(row[1]);
-		ds[i]->broker.overtaken = false;
+		if (i < n)
+			ds[i]->broker.overtaken = false;
 	}
 	mysql_free_result(res);
 	return code;
@@ -154,7 +153,9 @@ static relmq_code share_row(relmq__deferred *deferred, relmq_delivery *d, relmq_
 	return relmq__deferred_table_share(deferred->db, &row, d->inbox.payload_hash, d->queue, err);
 }
 
-/* Inserts the rows. A copy of an existing row only raises `copies`: see held_keys/deferred_keys_settle.c.
+/* Inserts the rows. A copy of an existing row only raises `copies`: see held_keys/deferred_keys_settle.c. A message
+ * with the id of a row and another payload fails its statement. The rows are then inserted one by one, and that message
+ * gets a row of its own. Whether it is a conflict shows when its turn comes.
  *
  * During a rename, the other queue's consumer may be inserting the same messages. An INSERT of several rows reserves
  * all its positions first, so one of its rows could get a lower position than an earlier message that the other
@@ -181,10 +182,18 @@ static relmq_code insert(
 
 		relmq__deferred_table_or_join(&deferred->table);
 		code = relmq__db_run_short_wait(deferred->db, sql, &affected, err);
+		bool met_other_payload = code == RELMQ_EDB && err->native == ER_DATA_OUT_OF_RANGE;
+		if (met_other_payload && (i - from > 1 || !ds[from]->deferral.is_other_payload)) {
+			ds[from]->deferral.is_other_payload |= i - from == 1;
+			most_bytes = 0;
+			i = from;
+			code = RELMQ_OK;
+			continue;
+		}
 		if (code != RELMQ_OK || affected <= i - from)
 			continue;
 
-		code = read_hashes(deferred, ds + from, i - from, err);
+		code = note_copies(deferred, ds + from, i - from, err);
 		if (code == RELMQ_OK && shares_name)
 			code = share_row(deferred, ds[from], err);
 	}
@@ -454,7 +463,7 @@ static relmq_code leave_out_known(relmq__deferred *deferred, relmq_delivery **fo
 
 	relmq_code code = relmq__inbox_known(deferred->db, &deferred->sql, found, *n, states, err);
 	for (size_t i = 0; i < *n && code == RELMQ_OK; i++) {
-		if (states[i] == RELMQ__INBOX_DONE)
+		if (states[i] == RELMQ__INBOX_DONE && !relmq__conflict_reuses_id(found[i]))
 			relmq__delivery_move(found[i], RELMQ__DELIVERY_DUPLICATE);
 		else
 			found[count++] = found[i];
@@ -592,7 +601,7 @@ relmq_code relmq__deferred_write_failed(
 	int64_t found = 0;
 
 	relmq_code code = insert(deferred, &d, 1, ANY_DELAY_MS, err);
-	if (code == RELMQ_OK)
+	if (code == RELMQ_OK && !d->deferral.is_other_payload)
 		code = relmq__db_number(deferred->db, 0, &found, err,
 		    "SELECT position FROM message_deferred WHERE consumer = %s:bytes AND msg_id = %.*s:bytes"
 		    " AND business_key = %.*s:bytes AND copies = 0",
@@ -616,7 +625,7 @@ relmq_code relmq__deferred_begin(relmq__deferred *deferred, relmq_delivery *d, i
 	/* Another copy may have taken effect meanwhile. A row that holds no key can wait for its retry to show that. */
 	if (holds_key(d))
 		code = relmq__inbox_known(deferred->db, &deferred->sql, &d, 1, &state, err);
-	bool duplicate = state == RELMQ__INBOX_DONE;
+	bool duplicate = state == RELMQ__INBOX_DONE && !relmq__conflict_reuses_id(d);
 	if (code == RELMQ_OK && !duplicate)
 		code = insert(deferred, &d, 1, delay_ms, err);
 

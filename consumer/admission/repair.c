@@ -18,18 +18,6 @@ typedef struct replaced_ids {
 	int64_t settled_us;
 } replaced_ids;
 
-static bool is_own_id(const relmq_delivery *d, amqp_bytes_t id)
-{
-	amqp_bytes_t own = relmq__delivery_id_bytes(d);
-	return id.len > 0 && id.len == own.len && memcmp(id.bytes, own.bytes, id.len) == 0;
-}
-
-bool relmq__is_repair(const relmq_delivery *d)
-{
-	return relmq__delivery_id_bytes(d).len == RELMQ__UUID_SIZE - 1 &&
-	    is_own_id(d, relmq__msg_header_bytes(d->msg, RELMQ__REPAIR_H_ID));
-}
-
 static bool read_replaced_ids(const relmq_delivery *d, replaced_ids *r)
 {
 	amqp_bytes_t earlier = relmq__msg_header_bytes(d->msg, RELMQ__REPAIR_H_EARLIER);
@@ -44,7 +32,8 @@ static bool read_replaced_ids(const relmq_delivery *d, replaced_ids *r)
 		    (amqp_bytes_t){ RELMQ__UUID_SIZE - 1, (char *) earlier.bytes + i * RELMQ__UUID_SIZE };
 
 	for (size_t i = 0; i < r->count; i++)
-		if (r->ids[i].len == 0 || r->ids[i].len > RELMQ__REPAIR_ORIGINAL_MAX || is_own_id(d, r->ids[i]))
+		if (r->ids[i].len == 0 || r->ids[i].len > RELMQ__REPAIR_ORIGINAL_MAX ||
+		    relmq__bytes_equal(r->ids[i], relmq__delivery_id_bytes(d)))
 			return false;
 	return r->settled_us > 0;
 }
@@ -129,7 +118,6 @@ relmq_code relmq__repair_admit(relmq__db *db, relmq__buf *sql, relmq_delivery *d
 		    LOG_INFO("worker", "queue %s: repair %s does nothing: message %s, or an earlier repair, came first",
 		        d->queue, relmq_delivery_id(d), relmq_delivery_header(d, RELMQ__REPAIR_H_ORIGINAL)));
 
-	d->inbox.known_hash = 0; /* a repeated repair may have a newer payload, which is no reuse of its id */
 	relmq__delivery_move(d, RELMQ__DELIVERY_DUPLICATE);
 	return RELMQ_OK;
 }

@@ -9,9 +9,11 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/minmax.h"
+#include "base/uuid.h"
 #include "consumer/delivery/emit.h"
 #include "mq/encoding.h"
 #include "mq/fields.h"
+#include "records/message/repair.h"
 #include "records/message/source.h"
 #include "records/saga/saga.h"
 #include "spans/context.h"
@@ -194,4 +196,11 @@ int relmq__delivery_by_id(const void *a, const void *b)
 	if (order != 0)
 		return order;
 	return x.len < y.len ? -1 : x.len > y.len;
+}
+
+bool relmq__is_repair(const relmq_delivery *d)
+{
+	amqp_bytes_t id = relmq__delivery_id_bytes(d);
+	return id.len == RELMQ__UUID_SIZE - 1 &&
+	    relmq__bytes_equal(id, relmq__msg_header_bytes(d->msg, RELMQ__REPAIR_H_ID));
 }

@@ -97,8 +97,15 @@ typedef struct relmq__found_step {
 	amqp_bytes_t idempotency_key; /* of an external handler's calls for the step; empty: there were none */
 	uint64_t born_us;             /* the row's created_at */
 	uint64_t payload_hash;        /* of the holder; 0: not known */
+	uint64_t compare_hash;        /* of the holder; 0: it had none */
 	bool has_token;               /* the holder's handler has committed by itself, and was cut off */
 } relmq__found_step;
+
+typedef enum relmq__conflict_kind { /* what a delivery shares with a message that has another payload */
+	RELMQ__CONFLICT_NONE,
+	RELMQ__CONFLICT_OF_ID,
+	RELMQ__CONFLICT_OF_STEP
+} relmq__conflict_kind;
 
 /* The thread that has the delivery may read all members. Each group of members names who writes it. */
 struct relmq_delivery {
@@ -199,15 +206,25 @@ struct relmq_delivery {
 		uint64_t untouched_epoch; /* if just below `epoch`: no call has had an effect */
 	} inbox;
 
-	/* Owner: the worker, through inbox/once_per.h. `entity` and `step` are set on arrival, and lie in `msg`. */
+	/* Owner: the worker, through inbox/once_per.h. The members before `keeps_key` are set on arrival. */
 	struct {
-		amqp_bytes_t entity, step; /* empty: once_per does not apply to the message */
+		amqp_bytes_t entity, step; /* in `msg`; empty: once_per does not apply to the message */
 		uint64_t hash;             /* of both */
 		uint32_t once_per_hash;    /* of the text of the queue's once_per */
+		uint64_t compare_hash;     /* of the values that `compare` names; 0: only the whole payload counts */
+		const char *uncompared;    /* the first path of `compare` that the message lacks, or NULL */
+		bool compares_nothing;     /* `compare` is empty */
 		bool keeps_key;            /* an earlier call of the message may have had its effect */
 		bool must_look;            /* the step may have a row, which is read before the next claim */
 		relmq__found_step found;
 	} once;
+
+	/* Owner: the worker, through conflict.h. */
+	struct {
+		relmq__conflict_kind kind;
+		bool is_marked;    /* the message has the headers of a conflict */
+		bool has_own_step; /* the message is forced, and has left the ordinary step to the first message */
+	} conflict;
 
 	/* Owner: the worker, in external/ and the external handler. The members from `start` on are also set
 	 * for a handler in a transaction. */
@@ -246,11 +263,12 @@ struct relmq_delivery {
 
 	/* Owner: the worker, in worker/defer.c and admission/deferred.c. The way into message_deferred. */
 	struct {
-		bool prepared;    /* the message has the headers that a row in message_deferred needs */
-		bool is_refused;  /* the table cannot take the message, which is parked and holds no key */
-		bool awaits_list; /* the table cannot take the message yet; the rows of its key may pass it */
-		bool leads;       /* the first of its key among the deliveries that move to message_deferred */
-		bool has_row;     /* the message was copied to message_deferred during its call */
+		bool prepared;         /* the message has the headers that a row in message_deferred needs */
+		bool is_refused;       /* the table cannot take the message, which is parked and holds no key */
+		bool awaits_list;      /* the table cannot take the message yet; the rows of its key may pass it */
+		bool leads;            /* the first of its key among the deliveries that move to message_deferred */
+		bool is_other_payload; /* the id has a row with another payload */
+		bool has_row;          /* the message was copied to message_deferred during its call */
 	} deferral;
 
 	/* Owner: the worker. The role is set on arrival, and the reply by the handler. */
@@ -312,7 +330,7 @@ static inline bool relmq__delivery_has_step(const relmq_delivery *d)
 	return d->once.entity.len > 0;
 }
 
-/** For a delivery whose step was found done: whether its payload differs from that of the message that did it. */
+/** For a delivery whose step has a row: whether its payload differs from that of the message that the row names. */
 static inline bool relmq__delivery_has_other_payload(const relmq_delivery *d)
 {
 	return d->once.found.payload_hash != 0 && d->once.found.payload_hash != d->inbox.payload_hash;
@@ -331,6 +349,9 @@ bool relmq__delivery_stale(const relmq_delivery *d, const atomic_bool *draining)
 void relmq__attempts_begin(relmq_delivery *const *ds, size_t n);
 /** For relmq__delivery_move(): ends the span of the attempt, if `to` is an outcome. */
 void relmq__attempt_move(relmq_delivery *d, relmq__delivery_state to);
+
+/** Is the message a repair that stands in for other messages? */
+bool relmq__is_repair(const relmq_delivery *d);
 
 /** The id, 1..255 bytes, or empty when the message has none. */
 amqp_bytes_t relmq__delivery_id_bytes(const relmq_delivery *d);

@@ -1,16 +1,11 @@
-/* consumer/delivery/identity.c - fills in a missing id, type or key, from its source or from a CloudEvent, and
- * finds the entity and step for once_per. */
+/* consumer/delivery/identity.c - fills in a missing id, type or key, from its source or from a CloudEvent. */
 #include "consumer/delivery/identity.h"
 
 #include <string.h>
-#include <zlib.h>
 
 #include "base/error.h"
-#include "base/hash.h"
 #include "consumer/delivery/cloudevent.h"
-#include "mq/encoding.h"
 #include "mq/fields.h"
-#include "records/message/step_row.h"
 
 relmq_code relmq__identity_parse(relmq__source *id, const char *from, relmq__error *err)
 {
@@ -37,24 +32,6 @@ relmq_code relmq__identity_parse_type(relmq__source *type, const char *from, rel
 		return RELMQ_OK;
 	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 	    "type_from must be header.NAME or payload.path.to[0].field, is \"%s\"", from);
-}
-
-relmq_code relmq__identity_parse_entity(relmq__source *entity, const char *from, relmq__error *err)
-{
-	relmq__error ignored;
-	if (from != NULL && strcmp(from, "business_key") == 0) {
-		*entity = (relmq__source){ .from = from, .source = RELMQ__SOURCE_BUSINESS_KEY };
-		return RELMQ_OK;
-	}
-
-	relmq_code code = relmq__source_parse_key(entity, from, &ignored);
-	if (code == RELMQ_OK && entity->source != RELMQ__SOURCE_QUEUE)
-		return RELMQ_OK;
-
-	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
-	    "once_per must be business_key, header.NAME, payload.path.to[0].field, correlation_id or routing_key, is "
-	    "\"%s\"",
-	    from);
 }
 
 typedef struct property {
@@ -182,60 +159,4 @@ void relmq__identity_give_key(const relmq__source *key, relmq_delivery *d)
 
 	relmq_delivery_reason(d, "the message has no key, and key_from %s %s", key->from, why);
 	relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
-}
-
-/* A CloudEvent that has a message_id has not got its type yet. Most bodies are none, and need not be parsed. */
-static amqp_bytes_t type_of_event(relmq_delivery *d)
-{
-	static const char member[] = "specversion";
-	const relmq__msg *m = d->msg;
-	relmq__cloudevent e = { 0 };
-	amqp_bytes_t type = amqp_empty_bytes;
-
-	bool may_be_in_body = relmq__encoding_of(m).len > 0 ||
-	    (m->body.len > 0 && memmem(m->body.bytes, m->body.len, member, strlen(member)) != NULL);
-	if (relmq__cloudevent_prefix(m) == NULL && !may_be_in_body)
-		return type;
-
-	bool is_event = relmq__cloudevent_read(&e, m);
-	if (is_event && e.type.len > 0)
-		type = relmq__msg_bytes(d->msg, e.type.data, e.type.len);
-
-	relmq__cloudevent_free(&e);
-	return type;
-}
-
-static amqp_bytes_t step_of(relmq_delivery *d)
-{
-	amqp_bytes_t type = relmq__delivery_type_bytes(d), routing_key = relmq__delivery_routing_key_bytes(d);
-	if (type.len == 0)
-		type = type_of_event(d);
-	if (type.len > 0)
-		return type;
-
-	bool is_event = relmq_delivery_exchange(d)[0] != '\0' && routing_key.len > 0;
-	return is_event ? routing_key : amqp_cstring_bytes(RELMQ__STEP_WITHOUT_TYPE);
-}
-
-void relmq__identity_give_step(const relmq__source *entity, relmq_delivery *d)
-{
-	char why[RELMQ__SOURCE_WHY_SIZE];
-	amqp_bytes_t value = relmq__source_read(entity, d->msg, why);
-	if (value.len == 0) {
-		relmq_delivery_reason(d, "the message has no value for once_per: %s %s", entity->from, why);
-		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
-		return;
-	}
-
-	amqp_bytes_t step = step_of(d);
-	if (step.len > RELMQ__SOURCE_MAX) {
-		relmq_delivery_reason(d, "the message has no step for once_per: its type or routing key is too long");
-		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
-		return;
-	}
-
-	d->once.entity = value;
-	d->once.step = step;
-	d->once.hash = relmq__hash(value.bytes, value.len) ^ relmq__hash(step.bytes, step.len) >> 1;
-	d->once.once_per_hash = (uint32_t) crc32_z(0, (const Bytef *) entity->from, strlen(entity->from));
 }

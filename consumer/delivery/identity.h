@@ -1,7 +1,6 @@
 /* consumer/delivery/identity.h - finds the id, the type and the key of a message that lacks them, as `id_from`,
- * `type_from` and `key_from` say, and the entity and step for `once_per`. Each delivery of a message finds the same
- * id, unless the id is "random". In message_deferred and in parking, id, type and key travel with the message. Knows no
- * database and no connection. */
+ * `type_from` and `key_from` say. Each delivery of a message finds the same id, unless the id is "random". In
+ * message_deferred and in parking, id, type and key travel with the message. Knows no database and no connection. */
 #ifndef RELMQ_CONSUMER_DELIVERY_IDENTITY_H
 #define RELMQ_CONSUMER_DELIVERY_IDENTITY_H
 
@@ -23,12 +22,5 @@ bool relmq__identity_give_type(const relmq__source *type, relmq_delivery *d);
 
 /** Sets the key of a delivery that has an id and no key. If none is found, the delivery moves to REJECT. */
 void relmq__identity_give_key(const relmq__source *key, relmq_delivery *d);
-
-/** Parses `once_per`; NULL and "" name no source. RELMQ_ECONFIG. */
-[[nodiscard]] relmq_code relmq__identity_parse_entity(relmq__source *entity, const char *from, relmq__error *err);
-
-/** Sets the entity and the step of a QUEUED delivery that has its key and its type. If either is not found, the
- *  delivery moves to REJECT. */
-void relmq__identity_give_step(const relmq__source *entity, relmq_delivery *d);
 
 #endif

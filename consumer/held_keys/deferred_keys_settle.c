@@ -58,9 +58,7 @@ static void name_rows(relmq__deferred_keys *keys, const struct relmq__key_batch_
 static void remove_if_recorded(relmq__deferred_keys *keys, const struct relmq__key_batch_list *list)
 {
 	relmq__buf how = { 0 };
-	relmq__buf_adds(&how,
-	    NO_NEW_COPY " AND ((SELECT i.state FROM message_inbox i WHERE i.consumer = d.consumer"
-	                " AND i.msg_id = d.msg_id) = " RELMQ__SQL_INBOX_DONE);
+	relmq__buf_adds(&how, NO_NEW_COPY " AND (" RELMQ__SQL_DEFERRED_IS_DONE);
 
 	if (keys->without_broker)
 		relmq__sql_addf(&how,

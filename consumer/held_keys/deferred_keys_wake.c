@@ -23,9 +23,7 @@ static void build_page(relmq__deferred_keys *keys, const char *consumer, size_t 
 	relmq__deferred_keys_begin(keys, "");
 	relmq__buf_addf(&keys->sql,
 	    "SELECT f.position, f.business_key, CASE WHEN d.next_attempt_at IS NULL OR (d.starts = 0 AND"
-	    " (d.attempts = 0 AND d.created_at > NOW(6) OR"
-	    " (SELECT i.state FROM message_inbox i WHERE i.consumer = d.consumer AND i.msg_id = d.msg_id)"
-	    " = " RELMQ__SQL_INBOX_DONE ")) THEN %d"
+	    " (d.attempts = 0 AND d.created_at > NOW(6) OR " RELMQ__SQL_DEFERRED_IS_DONE ")) THEN %d"
 	    " WHEN " RELMQ__SQL_IS_PLACEHOLDER("d") " THEN %d WHEN " LEASED " + INTERVAL %lld MICROSECOND",
 	    STALLED, PLACEHOLDER, relmq__deferred_keys_longest_lease_us(keys));
 

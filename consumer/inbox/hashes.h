@@ -1,9 +1,8 @@
 /* consumer/inbox/hashes.h - the two hashes in a row of message_inbox. Each is the first 8 bytes of a SHA-256 as a
  * big-endian number, and NULL (0 in memory) means "not known".
  *
- * `payload_hash` shows a message id that is used again for another payload. Such a message is dropped as a duplicate,
- * which its sender hardly meant. The hash is written together with DONE, so it is that of the payload that had the
- * effect.
+ * `payload_hash` tells a conflict from a duplicate. It is written together with DONE, so it is that of the payload
+ * that had the effect.
  *
  * `business_key_hash` lets `relmq trace --key` find finished messages. It is written with the claim. */
 #ifndef RELMQ_CONSUMER_INBOX_HASHES_H

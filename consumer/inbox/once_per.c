@@ -20,7 +20,7 @@
 relmq_code relmq__once_check(relmq__db *db, relmq__error *err)
 {
 	static const char *const probes[] = {
-		"SELECT business_key_hash FROM message_step FORCE INDEX (PRIMARY) LIMIT 0",
+		"SELECT compare_hash FROM message_step FORCE INDEX (PRIMARY) LIMIT 0",
 		"INSERT INTO message_step (consumer, entity, step) SELECT '', '', '' FROM DUAL WHERE FALSE",
 		"DELETE FROM message_step WHERE consumer = '' AND entity = '' AND step = ''",
 	};
@@ -38,7 +38,8 @@ relmq_code relmq__once_check(relmq__db *db, relmq__error *err)
 	}
 
 	return relmq__fail(err, RELMQ_ESCHEMA, RELMQ_F_FATAL,
-	    "once_per cannot use its tables (error %d): message_step must be relmq's own table, and not a view",
+	    "once_per cannot use its tables (error %d): run `relmq setup`; message_step must be relmq's own table,"
+	    " and not a view",
 	    why.native);
 }
 
@@ -120,6 +121,7 @@ static void add_step_row(relmq__buf *sql, const relmq_delivery *d)
 	relmq__hash_add_value(sql, d->inbox.payload_hash);
 	relmq__hash_add_value(sql, d->once.once_per_hash);
 	relmq__hash_add_value(sql, d->inbox.key_hash);
+	relmq__hash_add_value(sql, d->once.compare_hash);
 	relmq__buf_adds(sql, ")");
 }
 
@@ -132,8 +134,8 @@ void relmq__once_add_claims(relmq__multi_query *multi, relmq__buf *sql, relmq_de
 
 	relmq_delivery **sorted = relmq__inbox_begin_sorted(sql, ds, n, by_step);
 	relmq__buf_adds(sql,
-	    "INSERT INTO message_step"
-	    " (consumer, entity, step, msg_id, idempotency_key, payload_hash, once_per_hash, business_key_hash) VALUES ");
+	    "INSERT INTO message_step (consumer, entity, step, msg_id, idempotency_key, payload_hash, once_per_hash,"
+	    " business_key_hash, compare_hash) VALUES ");
 
 	for (size_t i = 0, rows = 0; sorted != NULL && i < n; i++) {
 		if (!relmq__delivery_has_step(sorted[i]))
@@ -286,6 +288,7 @@ enum {
 	HOLDER,
 	BORN_US,
 	PAYLOAD_HASH,
+	COMPARE_HASH,
 	ONCE_PER_HASH,
 	IS_DONE,
 	KEY_OF_CALLS,
@@ -306,7 +309,7 @@ static void build_look(const relmq__once_look *look, relmq_delivery *const *ds, 
 
 	relmq__buf_reset(sql);
 	relmq__buf_adds(sql, "SELECT j.n, s.msg_id, " RELMQ__BORN_US("s.created_at") ", s.payload_hash,");
-	relmq__buf_adds(sql, " s.once_per_hash, ");
+	relmq__buf_adds(sql, " s.compare_hash, s.once_per_hash, ");
 	relmq__buf_adds(sql, RELMQ__SQL_STEP_IS_DONE);
 	relmq__buf_adds(sql, ", IF(i." RELMQ__SQL_INBOX_WAS_EXTERNAL ", COALESCE(s.idempotency_key, s.msg_id), NULL)");
 	relmq__buf_adds(sql, ", i.lease_owner LIKE '" RELMQ__INBOX_TXN_TOKEN "%'");
@@ -385,6 +388,7 @@ static relmq_code read_row(
 
 	found->born_us = strtoull(row[BORN_US], NULL, 10);
 	found->payload_hash = relmq__hash_read(row[PAYLOAD_HASH]);
+	found->compare_hash = relmq__hash_read(row[COMPARE_HASH]);
 	found->has_token = is_true(row[HOLDER_HAS_TOKEN]);
 
 	bool is_kept = relmq__delivery_keep(d, &found->holder, holder);

@@ -43,7 +43,7 @@ relmq_code relmq__preempt_read(relmq__db *db, relmq__buf *sql, relmq__preemption
 	relmq__buf_reset(sql);
 	relmq__buf_addf(sql,
 	    "SELECT j.n, CASE WHEN lease_owner = " PREEMPTED " THEN %d WHEN state = %d THEN %d"
-	    " WHEN lease_until > NOW(6) THEN %d ELSE %d END, payload_hash, lease_owner LIKE '" RELMQ__INBOX_TXN_TOKEN
+	    " WHEN lease_until > NOW(6) THEN %d ELSE %d END, lease_owner LIKE '" RELMQ__INBOX_TXN_TOKEN
 	    "%%', " RELMQ__SQL_INBOX_WAS_EXTERNAL,
 	    RELMQ__ID_PREEMPTED, RELMQ__INBOX_DONE, RELMQ__ID_DONE, RELMQ__ID_LEASED, RELMQ__ID_BEGUN);
 
@@ -58,10 +58,8 @@ relmq_code relmq__preempt_read(relmq__db *db, relmq__buf *sql, relmq__preemption
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		relmq__preemption *p = ps[strtoul(row[0], NULL, 10)];
 		p->found = (relmq__id_history) strtoul(row[1], NULL, 10);
-		if (p->key.known_hash != NULL)
-			*p->key.known_hash = relmq__hash_read(row[2]);
-		p->has_effect = p->has_effect || (p->found == RELMQ__ID_BEGUN && *row[3] == '1');
-		if (p->found == RELMQ__ID_BEGUN && !p->has_effect && *row[4] == '1')
+		p->has_effect = p->has_effect || (p->found == RELMQ__ID_BEGUN && *row[2] == '1');
+		if (p->found == RELMQ__ID_BEGUN && !p->has_effect && *row[3] == '1')
 			code = relmq__service_is_done(db, sql, p->key, &p->has_effect, err);
 	}
 

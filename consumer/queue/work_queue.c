@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/minmax.h"
+#include "consumer/delivery/conflict.h"
 #include "consumer/delivery/saga_answer.h"
 #include "mq/fields.h"
 #include "records/message/reason.h"
@@ -23,7 +24,9 @@ relmq_code relmq__work_queue_configure(
 
 	relmq_code code = relmq__source_parse_key(&q->key_from, entry->key_from, err);
 	if (code == RELMQ_OK)
-		code = relmq__identity_parse_entity(&q->once_per, entry->once_per, err);
+		code = relmq__once_per_parse(&q->once_per, entry, err);
+	if (code == RELMQ_OK)
+		code = relmq__once_per_parse_compare(&q->once_per, entry, err);
 	return code == RELMQ_OK ? relmq__identity_parse(&q->identity, entry->id_from, err) : code;
 }
 
@@ -169,7 +172,7 @@ static bool needs_step(const relmq__work_queue *q, relmq_delivery *d)
 {
 	const relmq__handler *h = q->handler;
 	bool is_rejected = relmq__delivery_id_bytes(d).len == 0 || d->state != RELMQ__DELIVERY_QUEUED;
-	if (q->once_per.source == RELMQ__SOURCE_NONE || is_rejected || is_repeatable_repair(d))
+	if (q->once_per.part_count == 0 || is_rejected || is_repeatable_repair(d))
 		return false;
 
 	bool is_coordinator = q->settings->handler.kind == RELMQ__HANDLER_SAGA;
@@ -191,8 +194,9 @@ void relmq__work_queue_assign(const relmq__work_queue *q, relmq_delivery *d)
 
 	d->saga.role = relmq__participant_role(d);
 	relmq__identity_give_key(&q->key_from, d);
+	relmq__conflict_judge_arrival(d);
 	if (needs_step(q, d))
-		relmq__identity_give_step(&q->once_per, d);
+		relmq__once_per_read(&q->once_per, d);
 
 	d->key.hash = relmq__delivery_hash(d);
 	d->key.order = d->key.hash + q->index;

@@ -5,6 +5,7 @@
 
 #include "base/repeats.h"
 #include "consumer/delivery/identity.h"
+#include "consumer/delivery/once_per.h"
 #include "consumer/queue/breaker.h"
 #include "consumer/queue/handler.h"
 #include "consumer/queue/partitioning.h"
@@ -28,7 +29,8 @@ typedef struct relmq__work_queue {
 	const relmq__consumer_queue *settings;
 	const relmq__dlx_queue *dlx;
 	const char *consumer; /* name in message_inbox */
-	relmq__source identity, key_from, once_per;
+	relmq__source identity, key_from;
+	relmq__once_per once_per;
 	bool without_broker;        /* all messages come from message_deferred */
 	unsigned index;             /* the queue's index among the consumer's queues */
 	size_t prefetch;            /* what this process wants; `agreed.prefetch` is in force */

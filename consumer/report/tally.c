@@ -12,8 +12,6 @@
 #include "base/minmax.h"
 #include "consumer/report/bottleneck.h"
 
-enum { REUSE_SLOTS = 4096 };
-
 typedef struct queue_tally {
 #define X(name) _Atomic uint64_t name;
 	RELMQ__REPORT_COUNTERS(X)
@@ -23,8 +21,8 @@ typedef struct queue_tally {
 	_Atomic int64_t resumed_us;
 	relmq__report_failure failure, uncertain,
 	    database_fault; /* these and all later members are under queues_lock */
-	relmq__report_incident reuse, ended, repeats[RELMQ__REPORT_REPEATS];
-	relmq__report_incident other_payload, id_from_unused, once_per_unused, former_credentials;
+	relmq__report_incident ended, repeats[RELMQ__REPORT_REPEATS];
+	relmq__report_incident id_from_unused, once_per_unused, former_credentials;
 	relmq__report_success successes[RELMQ__REPORT_SUCCESSES]; /* a ring; its texts may be any bytes */
 	size_t next_success;
 	relmq__pauses pauses;
@@ -54,7 +52,6 @@ typedef struct worker_tally {
 
 struct relmq__tally {
 	relmq__totals *stats;
-	_Atomic uint64_t logged_reuses[REUSE_SLOTS]; /* hashes of the reused ids that were logged lately */
 	relmq__last_effect last_effect;
 	pthread_mutex_t queues_lock;
 	queue_tally *queues;
@@ -206,49 +203,14 @@ static void count_failure(relmq__tally *t, queue_tally *q, const relmq_delivery 
 	} else if (d->state != RELMQ__DELIVERY_ANSWERED) {
 		q->parked++;
 		t->stats->parked++;
+		t->stats->ids_reused += d->conflict.kind == RELMQ__CONFLICT_OF_ID;
 	}
-}
-
-/* Whether the delivery is dropped as a copy, although its payload differs from that of the earlier message with its
- * id. */
-static bool reuses_id(const relmq_delivery *d)
-{
-	return (d->state == RELMQ__DELIVERY_DUPLICATE || d->state == RELMQ__DELIVERY_DEFERRED) &&
-	    d->inbox.known_hash != 0 && d->inbox.payload_hash != 0 && d->inbox.known_hash != d->inbox.payload_hash;
-}
-
-static void count_reuse(relmq__tally *t, queue_tally *q, const relmq_delivery *d)
-{
-	uint64_t line = (relmq__delivery_id_hash(d) ^ d->inbox.payload_hash) + d->queue_index;
-	if (atomic_exchange(&t->logged_reuses[line % REUSE_SLOTS], line) != line)
-		LOG_WARN("worker",
-		    "queue %s: message id %s was used before for another payload (hash %016llx, now %016llx):"
-		    " the message is dropped as a duplicate; send it with an id of its own",
-		    d->queue, relmq_delivery_id(d), (unsigned long long) d->inbox.known_hash,
-		    (unsigned long long) d->inbox.payload_hash);
-
-	q->ids_reused++;
-	t->stats->ids_reused++;
-	note_incident(t, &q->reuse, d);
-}
-
-/* A producer that repeats a request mostly sends the same payload. Another payload may be another request. */
-static void count_once_per_drop(relmq__tally *t, queue_tally *q, const relmq_delivery *d)
-{
-	q->once_per_drops++;
-	if (!relmq__delivery_has_other_payload(d))
-		return;
-
-	q->once_per_other_payloads++;
-	note_incident(t, &q->other_payload, d);
 }
 
 void relmq__tally_count(relmq__tally *t, const relmq_delivery *d)
 {
 	queue_tally *q = &t->queues[d->queue_index];
 
-	if (reuses_id(d))
-		count_reuse(t, q, d);
 	if (d->broker.overtaken && d->state != RELMQ__DELIVERY_DUPLICATE && d->state != RELMQ__DELIVERY_DROPPED)
 		note_incident(t, &q->overtaken, d);
 	if (d->handler.caveat != NULL &&
@@ -265,8 +227,10 @@ void relmq__tally_count(relmq__tally *t, const relmq_delivery *d)
 	} else if (d->state == RELMQ__DELIVERY_DUPLICATE) {
 		q->duplicates++;
 		t->stats->duplicates++;
-		if (d->once.found.state == RELMQ__STEP_DONE)
-			count_once_per_drop(t, q, d);
+		if (d->once.found.state == RELMQ__STEP_DONE) {
+			q->once_per_drops++;
+			q->once_per_other_payloads += relmq__delivery_has_other_payload(d);
+		}
 	} else if (d->verdict == RELMQ_RETRY || d->verdict == RELMQ_REJECT) {
 		count_failure(t, q, d);
 	}
@@ -559,9 +523,7 @@ void relmq__tally_read(relmq__tally *t, size_t queue, relmq__report *out)
 	if (relmq__now_ms() - q->database_fault.at_ms >= RELMQ__DATABASE_FAULT_MS) /* its reason may quote a payload */
 		q->database_fault = (relmq__report_failure){ 0 };
 	out->database_fault = q->database_fault;
-	out->reuse = q->reuse;
 	out->ended = q->ended;
-	out->other_payload = q->other_payload;
 	out->former_credentials = q->former_credentials;
 	out->id_from_unused = q->id_from_unused;
 	out->once_per_unused = q->once_per_unused;

@@ -63,7 +63,7 @@ uint64_t relmq__tally_done(relmq__tally *t, size_t queue);
 /** Has a worker ever had a delivery of the queue? */
 bool relmq__tally_had_work(relmq__tally *t, size_t queue);
 relmq__last_effect *relmq__tally_last_effect(relmq__tally *t);
-/** Sets `subscribed`, `total`, `successes`, `failure`, `uncertain`, `reuse`, `ended`, `bottleneck` and
+/** Sets `subscribed`, `total`, `successes`, `failure`, `uncertain`, `ended`, `bottleneck` and
  *  `longest_*`. The times are by the monotonic clock. */
 void relmq__tally_read(relmq__tally *t, size_t queue, relmq__report *out);
 

@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "base/loops.h"
 #include "base/minmax.h"
+#include "consumer/delivery/conflict.h"
 #include "db/last_error.h"
 #include "spans/context.h"
 
@@ -192,7 +193,8 @@ void relmq__transaction_free(relmq__transaction *t)
 /* --- batch ------------------------------------------------------------------------------- */
 
 /* Lists in `fresh` the deliveries that are no duplicates. A message with an unfinished start may have killed its
- * consumer, and must run by itself: *n is cut before the first such message. */
+ * consumer, and must run by itself. So must a conflict, which is parked in its turn. *n is cut before the first such
+ * message. */
 static relmq_code split_known(relmq__transaction *t, relmq_delivery **ds, size_t *n, relmq_delivery **fresh,
     size_t *fresh_count, relmq__error *err)
 {
@@ -204,7 +206,9 @@ static relmq_code split_known(relmq__transaction *t, relmq_delivery **ds, size_t
 	*fresh_count = 0;
 
 	for (size_t i = 0, all = *n; code == RELMQ_OK && i < all; i++) {
-		if (states[i] == RELMQ__INBOX_PROCESSING && !ds[i]->inbox.has_shared_start) {
+		bool has_started = states[i] == RELMQ__INBOX_PROCESSING && !ds[i]->inbox.has_shared_start;
+		bool is_conflict = states[i] == RELMQ__INBOX_DONE && relmq__conflict_reuses_id(ds[i]);
+		if (has_started || is_conflict) {
 			ds[i]->worker.isolated = true;
 			if (i < *n)
 				*n = i;
@@ -408,7 +412,7 @@ relmq_code relmq__transaction_count_start(relmq__transaction *t, relmq_delivery 
 
 	RELMQ_FAIL_POINT("consumer.start_recorded");
 	if (state == RELMQ__INBOX_DONE) {
-		relmq__delivery_move(d, RELMQ__DELIVERY_DUPLICATE);
+		relmq__conflict_judge_id(d);
 		return RELMQ_OK;
 	}
 
@@ -539,7 +543,7 @@ static relmq_code claim_and_run(relmq__transaction *t, relmq_delivery *d, relmq_
 
 	/* The handler runs only while this transaction holds the id's row. */
 	if (state == RELMQ__INBOX_DONE) {
-		relmq__delivery_move(d, RELMQ__DELIVERY_DUPLICATE);
+		relmq__conflict_judge_id(d);
 		return relmq__db_give_up(t->db, RELMQ_OK);
 	}
 	if (state == RELMQ__INBOX_EXTERNAL) {
@@ -623,7 +627,7 @@ relmq_code relmq__transaction_single(relmq__transaction *t, relmq_delivery *d, r
 		code = claim_and_run(t, d, err);
 
 	assert(d->state != RELMQ__DELIVERY_IN_TRANSACTION);
-	t->met_duplicate = d->state == RELMQ__DELIVERY_DUPLICATE;
+	t->met_duplicate = d->state == RELMQ__DELIVERY_DUPLICATE || d->conflict.kind != RELMQ__CONFLICT_NONE;
 	release(t, code, err);
 	return code;
 }

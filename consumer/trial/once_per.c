@@ -1,8 +1,8 @@
 /* consumer/trial/once_per.c - says what the queue's once_per would do with a message. Writes nothing. */
 #include "consumer/inbox/once_per.h"
 
-#include "base/hash.h"
 #include "consumer/admission/admission.h"
+#include "consumer/delivery/conflict.h"
 #include "consumer/trial/parts.h"
 
 static bool is_external(const relmq__trial *t)
@@ -18,7 +18,6 @@ static relmq_code look_up(relmq__trial *t, relmq_delivery *d, relmq__error *err)
 		.sql = &sql,
 		.handler_timeout_ms = t->queue.settings->handler_timeout_ms,
 		.keeps_leases = true };
-	d->inbox.payload_hash = relmq__payload_hash(d->msg->body.bytes, d->msg->body.len);
 
 	relmq_code code = relmq__db_open_any(&db, &t->settings->mysql, RELMQ__TRIAL_LOCK_WAIT_S, true, err);
 	if (code == RELMQ_OK)
@@ -78,6 +77,7 @@ relmq_code relmq__trial_say_step(relmq__trial *t, relmq_delivery *d, relmq__erro
 		return code;
 
 	relmq__repair_judge_step(d);
+	relmq__conflict_judge_step(d);
 	if (d->once.found.state == RELMQ__STEP_DONE)
 		say_duplicate(d);
 	else if (d->once.found.state == RELMQ__STEP_IN_PROGRESS)

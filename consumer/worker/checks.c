@@ -219,7 +219,7 @@ static relmq__check_fn *const checks[] = {
 	reject_without_id,            /* `id_from` */
 	relmq__pace_obey_pause,       /* pauses by hand */
 	relmq__alone_wait_for_other,  /* crashes */
-	hash_messages,                /* reused ids, and the trace of a key */
+	hash_messages,                /* conflicts, and the trace of a key */
 	drop_copies,                  /* copies of a failing message */
 	relmq__once_notice_unused,    /* `id_from` and `once_per` */
 	relmq__once_admit,            /* `once_per` */

@@ -93,7 +93,7 @@ static void log_warning(const char *line)
 static relmq_code check_queue(relmq__worker_context *w, const relmq__work_queue *q, relmq__error *err)
 {
 	relmq__error why = {};
-	relmq_code code = q->once_per.source != RELMQ__SOURCE_NONE ? relmq__once_check(&w->db, &why) : RELMQ_OK;
+	relmq_code code = q->once_per.part_count > 0 ? relmq__once_check(&w->db, &why) : RELMQ_OK;
 	if (code == RELMQ_OK && q->settings->on_park == RELMQ__PARK_HOLD_KEY)
 		code = relmq__on_park_check(&w->db, &why);
 	if (code == RELMQ_OK)

@@ -6,6 +6,7 @@
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "consumer/admission/admission.h"
+#include "consumer/delivery/conflict.h"
 #include "consumer/worker/parts.h"
 #include "mq/fields.h"
 #include "records/message/envelope.h"
@@ -62,42 +63,28 @@ static relmq_code look_and_record(relmq__worker_context *w, relmq__error *err)
 	if (code != RELMQ_OK)
 		return code;
 
-	for (size_t i = 0; i < w->picked_count; i++)
+	for (size_t i = 0; i < w->picked_count; i++) {
 		relmq__repair_judge_step(w->picked[i]);
+		relmq__conflict_judge_step(w->picked[i]);
+	}
 	return relmq__once_record_duplicates(&w->db, &w->transaction.sql, w->picked, w->picked_count, err);
 }
 
 /* --- what follows from it --------------------------------------------------------------------- */
 
-/* A message with another payload may have been no repeat, so each of those gets a line of its own. */
-static void log_drop(relmq__work_queue *q, const relmq_delivery *d)
-{
-	const relmq__found_step *found = &d->once.found;
-	const char *who = found->holder.len > 0 ? "message " : "an earlier handler";
-	const char *holder = found->holder.len > 0 ? found->holder.bytes : "";
-
-	if (relmq__delivery_has_other_payload(d))
-		LOG_ABOUT(d->msg, d->queue,
-		    LOG_WARN("worker",
-		        "queue %s: message %s is dropped by once_per, although its payload differs from that of message %s,"
-		        " which has done the same step; if it is no repeat, once_per needs a value that tells them apart",
-		        d->queue, relmq_delivery_id(d), holder));
-	else
-		LOG_ABOUT(d->msg, d->queue,
-		    relmq__repeats_log(&q->once_log,
-		        "queue %s: message %s is a duplicate by once_per: %s%s has done the same step", d->queue,
-		        relmq_delivery_id(d), who, holder));
-}
-
 static void drop(relmq__worker_context *w, relmq_delivery *d)
 {
 	relmq__work_queue *q = w->transaction.queue;
+	amqp_bytes_t holder = d->once.found.holder;
 
 	RELMQ_FAIL_POINT("consumer.duplicate_recorded");
-	log_drop(q, d);
+	LOG_ABOUT(d->msg, d->queue,
+	    relmq__repeats_log(&q->once_log,
+	        "queue %s: message %s is a duplicate by once_per: %s%s has done the same step", d->queue,
+	        relmq_delivery_id(d), holder.len > 0 ? "message " : "an earlier handler",
+	        holder.len > 0 ? (const char *) holder.bytes : ""));
 
 	atomic_store(&q->step_looks, LOOKS_AFTER);
-	d->inbox.known_hash = 0; /* the message has an id of its own, so it reuses none */
 	relmq__delivery_move(d, RELMQ__DELIVERY_DUPLICATE);
 	(void) relmq__worker_pass_on(w, d);
 }
@@ -176,7 +163,7 @@ size_t relmq__once_admit(relmq__worker_context *w)
 size_t relmq__once_avoid_open_steps(relmq__worker_context *w)
 {
 	relmq__work_queue *q = w->transaction.queue;
-	if (q->once_per.source == RELMQ__SOURCE_NONE || is_external(w))
+	if (q->once_per.part_count == 0 || is_external(w))
 		return w->picked_count;
 
 	for (size_t i = 0; i < w->picked_count; i++) {
@@ -263,7 +250,7 @@ size_t relmq__once_notice_unused(relmq__worker_context *w)
 {
 	const relmq__work_queue *q = w->transaction.queue;
 
-	if (q->once_per.source != RELMQ__SOURCE_NONE)
+	if (q->once_per.part_count > 0)
 		notice_saga_message(w);
 	else if (names_a_value(&q->identity))
 		notice_unused_id_from(w);

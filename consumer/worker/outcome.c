@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/minmax.h"
 #include "consumer/admission/admission.h"
+#include "consumer/delivery/conflict.h"
 #include "consumer/delivery/saga_answer.h"
 #include "consumer/failure/parking.h"
 #include "consumer/worker/parts.h"
@@ -173,14 +174,10 @@ static void recount_copies(relmq__outcomes *o, relmq_delivery *d)
 {
 	relmq__error ignored;
 	int64_t copies = 0;
-	amqp_bytes_t id = relmq__delivery_id_bytes(d);
-
-	if (id.len == 0)
-		return;
 
 	relmq_code code = relmq__db_number(o->deferred.db, 0, &copies, &ignored,
-	    "SELECT copies FROM message_deferred WHERE consumer = %s:bytes AND msg_id = %.*s:bytes", d->consumer,
-	    (int) id.len, (const char *) id.bytes);
+	    "SELECT copies FROM message_deferred FORCE INDEX (position) WHERE position = %llu",
+	    (unsigned long long) d->row.position);
 	if (code == RELMQ_OK)
 		d->row.copies = (uint64_t) copies;
 }
@@ -226,6 +223,12 @@ static relmq_code note_failure(relmq__outcomes *o, relmq_delivery *d, relmq__err
 {
 	relmq__work_queue *q = &o->queues[d->queue_index];
 	RELMQ_FAIL_POINT("consumer.refused");
+
+	/* The id that a conflict leaves is done, so the failures that are recorded under that id are over. */
+	if (d->conflict.kind == RELMQ__CONFLICT_OF_ID && !d->conflict.is_marked && d->attempt > 1)
+		relmq__failure_list_add(&o->recovered, amqp_cstring_bytes(d->queue), relmq__delivery_id_bytes(d));
+	if (!relmq__conflict_mark_delivery(d))
+		return relmq__fail_nomem(err);
 
 	d->worker.delay_ms = relmq__work_queue_delay_ms(q, d);
 	bool retries = d->worker.delay_ms > 0;

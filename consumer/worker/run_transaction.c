@@ -84,10 +84,11 @@ static void run_single(relmq__worker_context *w, relmq_delivery *d)
 {
 	relmq__error err;
 	relmq_code code = w->run.is_alone ? run_alone(w, d, &err) : relmq__transaction_single(&w->transaction, d, &err);
-	if (d->state == RELMQ__DELIVERY_DUPLICATE || w->transaction.met_step)
+	bool is_conflict = d->conflict.kind != RELMQ__CONFLICT_NONE; /* no handler has seen the message */
+	if (d->state == RELMQ__DELIVERY_DUPLICATE || is_conflict || w->transaction.met_step)
 		relmq__pace_give_back(w);
 
-	bool failed = d->state == RELMQ__DELIVERY_RETRY || d->state == RELMQ__DELIVERY_REJECT;
+	bool failed = !is_conflict && (d->state == RELMQ__DELIVERY_RETRY || d->state == RELMQ__DELIVERY_REJECT);
 	w->failures = failed ? w->failures + 1 : 0;
 	if (code != RELMQ_OK) {
 		relmq__worker_single_failed(w, d, code, &err);

@@ -55,8 +55,8 @@ static const relmq__option replay_options[] = {
 	{ "--edit", "FILE", .help = "for one ID: take the body from FILE", .offer = RELMQ__OFFER_FILE },
 	{ "--force",
 	    .help =
-	        "also replay messages whose effect could be repeated or lost; with --edit, also take a body that is "
-	        "empty, invalid JSON or no UTF-8 text" },
+	        "also replay conflicts, and messages whose effect could be repeated or lost; with --edit, also take a "
+	        "body that is empty, invalid JSON or no UTF-8 text" },
 	{ "--header", "NAME=VALUE", .help = "for one ID: set a header; may be repeated" },
 	{ "--no-header", "NAME", .help = "for one ID: remove a header; may be repeated" },
 	RELMQ__WHY_OPTION,

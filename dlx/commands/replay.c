@@ -14,6 +14,7 @@
 #include "dlx/operate/risk.h"
 #include "program/action.h"
 #include "program/table.h"
+#include "records/message/conflict.h"
 #include "records/queues/ladder_names.h"
 
 enum {
@@ -218,7 +219,7 @@ static const relmq__risk_facts *facts_for(replay_job *c, const relmq__address *t
 static relmq__risk risk_of(const replay_job *c, const relmq__risk_facts *facts, const relmq__parked *m)
 {
 	int64_t written_s = m->age_s >= 0 ? (int64_t) time(NULL) - m->age_s : -1;
-	return relmq__risk_of(facts, m->id, written_s, c->mover.walk.parked_us);
+	return relmq__risk_of(facts, m->id, m->is_conflict, written_s, c->mover.walk.parked_us);
 }
 
 /* Whether the message is older than the retention, which gets it a warning if it is replayed. */
@@ -235,7 +236,6 @@ static relmq__decision choose(void *arg, relmq__msg *msg, const relmq__parked *m
 {
 	replay_job *c = arg;
 	relmq__address to;
-	(void) msg;
 	if (relmq__selector_is_over(&c->selected))
 		return RELMQ__ENOUGH;
 	if (!relmq__selector_takes(&c->selected, m))
@@ -257,6 +257,11 @@ static relmq__decision choose(void *arg, relmq__msg *msg, const relmq__parked *m
 		c->at_risk[risk]++;
 		print_kept(c, m);
 		return RELMQ__KEEP;
+	}
+
+	if (m->is_conflict && c->yes && !relmq__conflict_force(msg)) {
+		c->mover.failed.code = relmq__fail_nomem(&c->mover.failed);
+		return RELMQ__ENOUGH;
 	}
 
 	bool forgotten = is_forgotten(c, facts, m);

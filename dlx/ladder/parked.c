@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "mq/fields.h"
+#include "records/message/conflict.h"
 #include "json/write.h"
 
 static const char *text(amqp_bytes_t bytes)
@@ -98,6 +99,7 @@ void relmq__parked_read(const relmq__msg *msg, const char *work_queue, relmq__pa
 	out->key = text(relmq__msg_header_bytes(msg, "x-relmq-key"));
 	out->queue = failed_in.len > 0 ? text(failed_in) : work_queue;
 	out->reason = reason_of(msg, deaths);
+	out->is_conflict = relmq__conflict_stays_parked(msg);
 	out->attempts = relmq__msg_header_int(msg, "x-relmq-attempt", 1);
 	out->age_s = age_of(msg);
 	read_origin(msg, deaths, out);

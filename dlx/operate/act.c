@@ -59,7 +59,8 @@ static void choose_one(void *arg, const char *queue, const relmq__found *m)
 	        m->parts[RELMQ__FOUND_ID].bytes, m->parts[RELMQ__FOUND_REASON].bytes))
 		return;
 
-	c->at_risk[relmq__risk_of(&c->facts, m->parts[RELMQ__FOUND_ID].bytes, m->written_s, m->born_us)]++;
+	const char *id = m->parts[RELMQ__FOUND_ID].bytes;
+	c->at_risk[relmq__risk_of(&c->facts, id, m->is_conflict, m->written_s, m->born_us)]++;
 	if (c->action->kind == RELMQ__ACT_EDIT && c->selection->found.count == 1)
 		try_edit(c, m);
 }

@@ -14,6 +14,7 @@
 #include "dlx/table/parked_table.h"
 #include "http/management.h"
 #include "mq/connection.h"
+#include "records/message/conflict.h"
 #include "records/queues/ladder_names.h"
 
 enum {
@@ -97,7 +98,7 @@ static bool names_handles(const relmq__search *s, bool of_rows)
 
 /* --- the table -------------------------------------------------------------------------------- */
 
-enum { R_ID = RELMQ__FOUND_PARTS, R_QUEUE, R_SIZE, R_ATTEMPTS, R_WRITTEN, R_BORN };
+enum { R_ID = RELMQ__FOUND_PARTS, R_QUEUE, R_SIZE, R_ATTEMPTS, R_WRITTEN, R_BORN, R_IS_CONFLICT };
 
 static void add_condition(relmq__buf *sql, const char *before, const char *value, const char *after)
 {
@@ -126,7 +127,8 @@ static void select_rows(relmq__buf *sql, const relmq__search *s)
 		relmq__buf_adds(sql, "'', '', ''");
 	relmq__buf_addf(sql,
 	    ", id, queue, OCTET_LENGTH(payload), attempts, COALESCE(FLOOR(UNIX_TIMESTAMP(published_at)), -1),"
-	    " " RELMQ__PARKED_BORN_US " FROM message_parked FORCE INDEX (%s) WHERE replayed_at IS NULL",
+	    " " RELMQ__PARKED_BORN_US ", " RELMQ__SQL_CONFLICT_STAYS_PARKED
+	    " FROM message_parked FORCE INDEX (%s) WHERE replayed_at IS NULL",
 	    index_for(s));
 
 	for (size_t i = 0; i < s->handle_count; i++)
@@ -148,7 +150,8 @@ static void offer_row(const run *r, MYSQL_ROW row, const unsigned long *lengths)
 	const relmq__dlx_queue *queue = relmq__settings_dlx(r->catalog->settings, row[R_QUEUE]);
 	relmq__found m = { strtoull(row[R_ID], NULL, 10), relmq__found_group(row[RELMQ__FOUND_REASON]),
 		strtoull(row[R_SIZE], NULL, 10), strtoll(row[R_ATTEMPTS], NULL, 10),
-		.written_s = strtoll(row[R_WRITTEN], NULL, 10), .born_us = strtoull(row[R_BORN], NULL, 10) };
+		.written_s = strtoll(row[R_WRITTEN], NULL, 10), .born_us = strtoull(row[R_BORN], NULL, 10),
+		.is_conflict = relmq__field_number(row[R_IS_CONFLICT]) != 0 };
 	for (int i = 0; i < RELMQ__FOUND_PARTS; i++)
 		m.parts[i] = (relmq__part){ row[i] != NULL ? row[i] : "", lengths[i] };
 

@@ -28,6 +28,7 @@ typedef struct relmq__found { /* a parked message, in a copy or in the table */
 	relmq__part parts[RELMQ__FOUND_PARTS]; /* each has a NUL behind it */
 	uint64_t born_us;                      /* when the row of message_parked was created: see db/list.h */
 	uint64_t offset;                       /* of the message in the file of a queue's copy */
+	bool is_conflict;                      /* see ladder/parked.h */
 } relmq__found;
 
 typedef struct relmq__queue_copy {    /* all zero: no copy exists */

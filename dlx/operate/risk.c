@@ -136,8 +136,11 @@ static bool may_be_forgotten(const relmq__retention *kept, int64_t written_s)
 	return kept->ms > 0 && (int64_t) time(NULL) - written_s > kept->ms / 1000;
 }
 
-relmq__risk relmq__risk_of(const relmq__risk_facts *facts, const char *id, int64_t written_s, uint64_t parked_us)
+relmq__risk relmq__risk_of(
+    const relmq__risk_facts *facts, const char *id, bool is_conflict, int64_t written_s, uint64_t parked_us)
 {
+	if (is_conflict)
+		return RELMQ__RISK_CONFLICT;
 	if (written_s < 0 && parked_us > 0)
 		written_s = (int64_t) (parked_us / 1'000'000);
 
@@ -160,6 +163,9 @@ const char *relmq__risk_text(relmq__risk risk)
 	if (risk == RELMQ__RISK_UNRECORDED)
 		return "the queue's retention is not recorded or not readable, and they are older than its inbox's oldest id;"
 		       " use the configuration and account of that queue's consumers";
+	if (risk == RELMQ__RISK_CONFLICT)
+		return "they are conflicts, which share an id or a step of once_per with an earlier message; check that they"
+		       " must take effect too";
 	if (risk == RELMQ__RISK_UNASKED)
 		return "their exchange may reach `services`, whose inboxes may have forgotten them; leave out --to, or check"
 		       " those services' inbox_retention and \"name\"";

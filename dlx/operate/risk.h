@@ -13,6 +13,7 @@ typedef enum relmq__risk {
 	RELMQ__RISK_UNRECORDED, /* the same cannot be ruled out, because a queue has no recorded retention */
 	RELMQ__RISK_SHARED_KEY, /* the service may take the replay for a repeat of another message */
 	RELMQ__RISK_UNASKED,    /* a copy may reach one of `services`, whose memory is not known */
+	RELMQ__RISK_CONFLICT,   /* an earlier message had the same id or step, and another payload */
 	RELMQ__RISKS
 } relmq__risk;
 
@@ -35,7 +36,8 @@ void relmq__risk_free(relmq__risk_facts *facts);
 
 /** `written_s` is the message's time of writing, since 1970; -1: not known. Then `parked_us` counts, which is the time
  *  of its row in message_parked; 0: it has none. Does no I/O. */
-relmq__risk relmq__risk_of(const relmq__risk_facts *facts, const char *id, int64_t written_s, uint64_t parked_us);
+relmq__risk relmq__risk_of(
+    const relmq__risk_facts *facts, const char *id, bool is_conflict, int64_t written_s, uint64_t parked_us);
 /** Says what may happen to some messages with this risk, and what to check. The text is static. */
 const char *relmq__risk_text(relmq__risk risk);
 

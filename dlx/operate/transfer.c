@@ -16,6 +16,7 @@
 #include "mq/encode.h"
 #include "mq/topology.h"
 #include "outbox/moved.h"
+#include "records/message/conflict.h"
 #include "records/message/inbox.h"
 #include "records/waiting/deferred_row.h"
 #include "records/waiting/deferred_table.h"
@@ -45,17 +46,29 @@ static relmq_code open_resend(relmq__transfer *t, relmq__resend *r, bool parks, 
 	return relmq__resend_init(r) ? RELMQ_OK : relmq__fail_nomem(err);
 }
 
-/* Asks whether the inbox has the id as DONE for the old queue. The new queue may have another name in the inbox, and
- * would then run such a message again. */
-static relmq_code find_effect(relmq__transfer *t, amqp_bytes_t id, int64_t *found, relmq__error *err)
+/* Asks whether the message is done in the old queue. The new queue may have another name in the inbox, and would then
+ * run such a message again. If its id is done with another payload, the message is marked, so that the new queue's
+ * consumer parks it as a conflict. */
+static relmq_code find_effect(relmq__transfer *t, relmq__msg *m, int64_t *found, relmq__error *err)
 {
+	enum { NOT_DONE, SAME_PAYLOAD, OTHER_PAYLOAD };
 	char name[RELMQ__INBOX_TEXT_SIZE], claim[RELMQ__INBOX_TEXT_SIZE];
+	amqp_bytes_t id = m->props.message_id;
+	uint64_t hash = relmq__payload_hash(m->body.bytes, m->body.len);
 	if (!relmq__inbox_handler_name(name, t->inbox) || !relmq__inbox_handler_id(claim, id.bytes, id.len))
 		return relmq__fail_nomem(err);
-	return relmq__db_number(t->db, 0, found, err,
-	    "SELECT 1 FROM message_inbox WHERE state = " RELMQ__SQL_INBOX_DONE
-	    " AND (consumer = %s:bytes AND msg_id = %.*s:bytes OR consumer = %s:bytes AND msg_id = %s:bytes)",
-	    t->inbox, RELMQ__BYTES(id), name, claim);
+
+	int64_t answer = NOT_DONE;
+	relmq_code code = relmq__db_number(t->db, NOT_DONE, &answer, err,
+	    "SELECT IF(payload_hash <> %llu, %d, %d) FROM message_inbox WHERE state = " RELMQ__SQL_INBOX_DONE
+	    " AND (consumer = %s:bytes AND msg_id = %.*s:bytes OR consumer = %s:bytes AND msg_id = %s:bytes)"
+	    " ORDER BY 1 DESC LIMIT 1",
+	    (unsigned long long) hash, OTHER_PAYLOAD, SAME_PAYLOAD, t->inbox, RELMQ__BYTES(id), name, claim);
+
+	*found = answer == SAME_PAYLOAD;
+	if (code == RELMQ_OK && answer == OTHER_PAYLOAD && !relmq__conflict_mark_reused_id(m, hash))
+		return relmq__fail_nomem(err);
+	return code;
 }
 
 /* Asks whether a person has dropped the message: the new queue's own copy of it, under the name that both queues share,
@@ -85,7 +98,7 @@ static relmq_code send_on(
 {
 	int64_t done = 0;
 	bool has_id = (m->props._flags & AMQP_BASIC_MESSAGE_ID_FLAG) != 0 && m->props.message_id.len > 0;
-	relmq_code code = has_id && !r->parks ? find_effect(t, m->props.message_id, &done, err) : RELMQ_OK;
+	relmq_code code = has_id && !r->parks ? find_effect(t, m, &done, err) : RELMQ_OK;
 	if (code == RELMQ_OK && done == 0 && has_id)
 		code = find_drop(t, m, last_copy_us, to, r->parks, &done, err);
 

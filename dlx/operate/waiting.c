@@ -93,7 +93,7 @@ static relmq_code read_row(
 	    "SELECT business_key, msg_id, attempts, COALESCE(reason, ''), properties, headers, payload,"
 	    " (SELECT i.state <> " RELMQ__SQL_INBOX_DONE " FROM message_inbox i"
 	    " WHERE i.consumer = d.consumer AND i.msg_id = d.msg_id AND (i.state = " RELMQ__SQL_INBOX_DONE
-	    " OR i.lease_until > NOW(6)))"
+	    " AND " RELMQ__SQL_NO_OTHER_PAYLOAD " OR i.lease_until > NOW(6)))"
 	    " FROM message_deferred d FORCE INDEX (position) WHERE position = %llu AND %s = %llu AND NOT %s%s",
 	    (unsigned long long) c->handle, RELMQ__BORN_US("created_at"), (unsigned long long) c->born_us,
 	    RELMQ__SQL_IS_PLACEHOLDER("d"), m->record != NULL ? " FOR UPDATE" : "");

@@ -256,8 +256,7 @@ typedef struct relmq_consumer_stats {
 	 * effect, by the database's clock. Covers first attempts of messages that a relay sent. The waiting time of a
 	 * scheduled or replayed message is included. */
 	relmq_histogram latency;
-	/** A counter: deliveries that were dropped as copies although their payload differs from that
-	 * of the first message with their id. */
+	/** A counter: those of `parked` that had the id of a finished message, and another payload. */
 	uint64_t ids_reused;
 	/** @name Since 0.6 */
 	/** How many queues now wait for the end of an outage, or of relmq_delivery_pause_queue(). Such failures cost no

@@ -4,13 +4,11 @@ check.py counts the effects of each request, whichever message had them. This mo
 that claims, the ids in the inbox, and what status has said."""
 from collections.abc import Iterable
 
-from check_status import Observation
 from rig.servers import Database
 
 NOT_DONE = "repeats whose id is not DONE"
 WRONG_FIRST = "repeats whose duplicate_of names no message that ran"
 MISCOUNTED = "queues with more or fewer duplicates than repeats"
-REUSE = "ids that status called reused"
 AHEAD = "repeats that ran in place of the first message"
 
 WITH_INBOX = "repeats r LEFT JOIN message_inbox i ON i.consumer = r.queue AND i.msg_id = r.msg_id"
@@ -37,11 +35,6 @@ COUNTS_DIFFER = """
       SELECT queue, 1 AS is_repeat FROM repeats
       UNION ALL SELECT consumer, NULL FROM message_inbox WHERE duplicate_of IS NOT NULL) AS each_one
     GROUP BY queue HAVING 2 * COUNT(is_repeat) <> COUNT(*)"""
-
-
-def reuse_alarms(seen: Iterable[Observation]) -> list[str]:
-    """No writer uses an id twice. A repeat may have another payload, but it also has its own id."""
-    return sorted({problem.subject for each in seen for problem in each.problems if problem.name == "ids-reused"})
 
 
 def judge(database: Database, wrong: dict[str, list]) -> dict[str, list]:

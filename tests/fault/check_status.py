@@ -9,7 +9,7 @@ SILENT, UNNAMED, FALSE_ALARM = "silent standstills", "harms not named", "false a
 
 # The problems that tell an operator of a harm. Any other, such as `latency`, says only that messages are late.
 TELLS_OF = {
-    "lost": {"ids-reused", "transaction-ended", "database-went-back", "queue-lost", "messages-missing"},
+    "lost": {"transaction-ended", "database-went-back", "queue-lost", "messages-missing"},
     "doubled": {"transaction-ended"},
     "out of order": {"out-of-order", "rows-overtaken"},
     "wrong effects": {"saga-stuck", "effect-uncertain"},

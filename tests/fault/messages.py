@@ -188,7 +188,7 @@ class MessageWorld(World):
         if batches:
             queues["orders-2"] = orders | BATCHES
         shared = {"partitions": COUNTS[0]} if partitioned else {}
-        once = {"once_per": ONCE_PER} if self.repeats else {}
+        once = {"once_per": ONCE_PER, "compare": [ONCE_PER]} if self.repeats else {}
         for name, queue in queues.items():
             self._run_daemon(name, "relmq-consumer", consumer={"queues": [queue | shared | once]}, dlx=dlx)
         return {queue: sorted(name for name in queues if name.startswith(queue)) for queue in self.QUEUES}
@@ -353,6 +353,5 @@ class MessageWorld(World):
                                      self.audit.removed if self.audit else set(), self.parking_holds)
         if self.repeats:
             wrong = check_repeats.judge(self.database, wrong)
-            wrong[check_repeats.REUSE] = check_repeats.reuse_alarms(self.observer.seen)
             numbers |= check_repeats.numbers(self.database)
         return wrong, numbers | (self.audit.numbers if self.audit else {})

@@ -11,7 +11,6 @@ import unittest
 import check
 import check_repeats
 import pymysql
-from check_status import Observation, Problem
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 NAME = "relmq_fault_check"
@@ -182,11 +181,6 @@ class CheckRepeats(unittest.TestCase):
         for change in "state = 0", "state = 1, consumer = 'orders'":
             self.assertEqual(self.found_after(f"UPDATE message_inbox SET {change} WHERE msg_id = 'first'"),
                              {check_repeats.WRONG_FIRST: [(1000, 1)]})
-
-    def test_status_must_never_call_an_id_reused(self):
-        seen = [Observation(0, {}, [Problem(name, queue, False)], 200)
-                for name, queue in (("ids-reused", "calls"), ("parked", "orders"))]
-        self.assertEqual(check_repeats.reuse_alarms(seen), ["calls"])
 
 
 if __name__ == "__main__":

@@ -54,24 +54,6 @@ void relmq__find_connections_lacking(relmq__evaluation *e)
 			    (long long) p->report.pid, p->report.host, p->report.sessions.broker_denial);
 }
 
-/* The reports keep the last reused id after its consumer has ended, so neither a restart nor an idle queue ends the
- * problem. */
-void relmq__find_ids_reused(relmq__evaluation *e)
-{
-	if (e->limits->ids_reused_ms == 0 || !relmq__evaluation_knows(e, &e->snapshot->reports) ||
-	    e->queue->report == NULL)
-		return;
-
-	const relmq__report *r = &e->queue->report->sum;
-	if (r->reuse.at_ms == 0 || e->snapshot->clock_us / 1000 - r->reuse.at_ms >= e->limits->ids_reused_ms)
-		return;
-
-	relmq__evaluation_trace(e, r->reuse.msg_id, strlen(r->reuse.msg_id));
-	relmq__evaluation_yes(e, 0,
-	    "%llu so far, the last %s ago with the id %s; fix the writer, and send them again with ids of their own",
-	    (unsigned long long) r->total.ids_reused, relmq__evaluation_ago(e, r->reuse.at_ms).text, r->reuse.msg_id);
-}
-
 static void add_repeats(const relmq__evaluation *e, relmq__buf *text)
 {
 	const relmq__report_incident *all = e->queue->report->sum.repeats;

@@ -83,8 +83,6 @@ relmq__audit_text relmq__audit_say(const relmq__snapshot *s, const relmq__seen_q
 
 /* Hints for `relmq status` and the page. Each is "" if there is nothing to say, or `q` is NULL. */
 
-/** How many messages once_per has dropped although their payloads differed, as with a value that is too coarse. */
-relmq__bottleneck_text relmq__other_payloads_say(const relmq__snapshot *s, const relmq__queue_report *q);
 /** That the messages' own ids overrule the queue's id_from. */
 relmq__bottleneck_text relmq__unused_id_from_say(const relmq__snapshot *s, const relmq__queue_report *q);
 /** That the queue gets a saga's messages, to which its once_per does not apply. */

@@ -25,21 +25,6 @@ static bool is_reported_live(const relmq__snapshot *s, const relmq__queue_report
 	return false;
 }
 
-relmq__bottleneck_text relmq__other_payloads_say(const relmq__snapshot *s, const relmq__queue_report *q)
-{
-	relmq__bottleneck_text t = { "" };
-	if (q == NULL || q->sum.other_payload.at_ms == 0)
-		return t;
-
-	int64_t age_ms = s->clock_us / 1000 - q->sum.other_payload.at_ms;
-	(void) relmq__fit_text(t.text, sizeof(t.text),
-	    "%llu of the %llu dropped messages had another payload than the one that came first, last %s, %s ago;"
-	    " if they were no repeats, once_per needs a value that tells them apart",
-	    (unsigned long long) q->sum.total.once_per_other_payloads, (unsigned long long) q->sum.total.once_per_drops,
-	    q->sum.other_payload.msg_id, relmq__age_of(age_ms / 1000).text);
-	return t;
-}
-
 /* The reports keep an incident after its consumer has ended. So the hint lasts until the configuration is changed. */
 relmq__bottleneck_text relmq__unused_id_from_say(const relmq__snapshot *s, const relmq__queue_report *q)
 {

@@ -135,9 +135,8 @@ relmq__rule_fn relmq__find_partition_no_consumer, relmq__find_partition_full, re
 const relmq__process_report *relmq__next_consumer(const relmq__evaluation *e, const relmq__process_report *p);
 relmq__rule_fn relmq__find_connections_lacking, relmq__find_effect_uncertain, relmq__find_statement_fails;
 relmq__rule_fn relmq__find_former_credentials;
-relmq__rule_fn relmq__find_sessions_lacking, relmq__find_ids_reused, relmq__find_transaction_ended,
-    relmq__find_queue_paused, relmq__find_message_stuck, relmq__find_retrying, relmq__find_queue_growing,
-    relmq__find_latency;
+relmq__rule_fn relmq__find_sessions_lacking, relmq__find_transaction_ended, relmq__find_queue_paused,
+    relmq__find_message_stuck, relmq__find_retrying, relmq__find_queue_growing, relmq__find_latency;
 /* failing.c: for how long the calls of a queue have failed, whose report names a pause. */
 int64_t relmq__seen_failing_ms(const relmq__seen_queue *q);
 /* failing.c: when outage_limit ends for the queue's message that has failed longest; 0: not known. `q` may be NULL. */

@@ -107,8 +107,6 @@ const relmq__rule relmq__rules[] = {
 	    "relmq parked list --by reason --queue @", { NULL } },
 	{ "out-of-order", RELMQ__OF_QUEUE, relmq__find_out_of_order, MOVES, "Messages of @ do not keep their order",
 	    "relmq trace", { NULL } },
-	{ "ids-reused", RELMQ__OF_QUEUE, relmq__find_ids_reused, MOVES,
-	    "Messages of @ were dropped because their ids were used before", "relmq trace", { NULL } },
 	{ "transaction-ended", RELMQ__OF_QUEUE, relmq__find_transaction_ended, MOVES,
 	    "The handler of @ ends its transaction, which can double or lose effects", "relmq trace", { NULL } },
 	{ "effect-uncertain", RELMQ__OF_QUEUE, relmq__find_effect_uncertain, MOVES,

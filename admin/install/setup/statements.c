@@ -21,7 +21,6 @@ void relmq__setup_statements(const relmq__settings *s)
 
 	for (const relmq__consumer_queue *q = s->consumer.queues; q < s->consumer.queues + s->consumer.queue_count;
 	     q++) {
-		relmq__consumer_warn_of_keys(q);
 		if (relmq__handler_kind_is_external(q->handler.kind) || q->handler.kind == RELMQ__HANDLER_SAGA)
 			continue;
 		if (relmq__zone_is_utc(q->time_zone))

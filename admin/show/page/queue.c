@@ -173,7 +173,6 @@ static void write_now(relmq__buf *out, const relmq__snapshot *s, const relmq__se
 	if (queue->report != NULL && queue->report->sum.total.once_per_drops > 0)
 		RELMQ__HTML(out, "<dt>Dropped by once_per</dt><dd>%s</dd>",
 		    relmq__label_count((int64_t) queue->report->sum.total.once_per_drops).text);
-	write_hint(out, "Duplicates", relmq__other_payloads_say(s, queue->report));
 	write_hint(out, "Ids", relmq__unused_id_from_say(s, queue->report));
 	write_hint(out, "Sagas", relmq__unused_once_per_say(s, queue->report));
 	if (queue->report != NULL && queue->report->sum.failure.at_ms > 0)

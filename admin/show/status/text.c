@@ -376,8 +376,6 @@ static void print_outcomes(const relmq__report_counts *c)
 		(void) printf(", %llu dropped by once_per", (unsigned long long) c->once_per_drops);
 	if (c->once_per_other_payloads > 0)
 		(void) printf(" (%llu with another payload)", (unsigned long long) c->once_per_other_payloads);
-	if (c->ids_reused > 0)
-		(void) printf(", %llu dropped for a reused id", (unsigned long long) c->ids_reused);
 	if (p99_ms >= 0)
 		(void) printf(", 99%% within %lld ms", p99_ms);
 	else if (c->latency.count > 0)
@@ -430,7 +428,6 @@ static void print_consumers_of(const relmq__snapshot *s, const relmq__queue_repo
 		relmq__cell_put(stdout, " (", q->sum.failure.reason, ")\n");
 	}
 	print_hint("    order: ", relmq__keyless_say(s, q));
-	print_hint("    duplicates: ", relmq__other_payloads_say(s, q));
 	print_hint("    ids: ", relmq__unused_id_from_say(s, q));
 	print_hint("    sagas: ", relmq__unused_once_per_say(s, q));
 }

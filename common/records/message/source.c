@@ -84,14 +84,8 @@ static const char *read_header(const char *name, const relmq__msg *m, relmq__buf
 	return NULL;
 }
 
-static const char *read_payload(const relmq__source *id, amqp_bytes_t body, relmq__buf *out)
+static const char *read_value(relmq__json_value v, relmq__buf *out)
 {
-	relmq__json_value v = relmq__json_find(body.bytes, body.len, id->steps, id->count);
-	relmq__source next;
-	if ((v.kind == RELMQ__JSON_MISSING || v.kind == RELMQ__JSON_NULL) && id->next != NULL &&
-	    parse_paths(&next, id->next))
-		return read_payload(&next, body, out);
-
 	if (v.kind == RELMQ__JSON_MISSING)
 		return "is missing";
 	if (v.kind == RELMQ__JSON_NULL)
@@ -106,6 +100,48 @@ static const char *read_payload(const relmq__source *id, amqp_bytes_t body, relm
 	else
 		return "is neither text nor a number";
 	return NULL;
+}
+
+static bool is_absent(relmq__json_value v)
+{
+	return v.kind == RELMQ__JSON_MISSING || v.kind == RELMQ__JSON_NULL;
+}
+
+/* Whether one of the paths behind `path` has another value than `first`. An empty text is no value. */
+static bool has_other_value(relmq__source path, amqp_bytes_t body, const relmq__buf *first)
+{
+	[[gnu::cleanup(relmq__buf_free)]] relmq__buf other = { .max = first->max };
+
+	while (path.next != NULL && parse_paths(&path, path.next)) {
+		relmq__json_value v = relmq__json_find(body.bytes, body.len, path.steps, path.count);
+		if (is_absent(v) || (v.kind == RELMQ__JSON_STRING && v.len == 0))
+			continue;
+
+		relmq__buf_reset(&other);
+		if (read_value(v, &other) != NULL || other.failed)
+			return true;
+		if (!relmq__bytes_equal(
+		        (amqp_bytes_t){ other.len, other.data }, (amqp_bytes_t){ first->len, first->data }))
+			return true;
+	}
+	return false;
+}
+
+static const char *read_payload(const relmq__source *id, amqp_bytes_t body, relmq__buf *out)
+{
+	relmq__source next;
+	const relmq__source *path = id;
+	relmq__json_value v = relmq__json_find(body.bytes, body.len, path->steps, path->count);
+	while (is_absent(v) && path->next != NULL && parse_paths(&next, path->next)) {
+		path = &next;
+		v = relmq__json_find(body.bytes, body.len, path->steps, path->count);
+	}
+
+	const char *wrong = read_value(v, out);
+	bool must_compare = wrong == NULL && id->must_agree && path->next != NULL && out->len > 0 && !out->failed;
+	if (must_compare && has_other_value(*path, body, out))
+		return "are alternatives, and two of them differ; for a value of several parts, write the paths as a list";
+	return wrong;
 }
 
 static const char *read_source(const relmq__source *id, const relmq__msg *m, amqp_bytes_t body, relmq__buf *out)
@@ -153,32 +189,50 @@ static const char *find(const relmq__source *id, const relmq__msg *m, amqp_bytes
 	return out->len == 0 ? "is empty" : NULL;
 }
 
+bool relmq__source_open_body(relmq__source_body *body, const relmq__msg *m)
+{
+	char syntax[96];
+	if (body->is_open)
+		return body->fault[0] == '\0';
+	body->is_open = true;
+
+	const char *compressed = relmq__encoding_decompress(m, &body->decompressed, &body->json);
+	if (compressed != NULL)
+		(void) relmq__fit_text(body->fault, sizeof(body->fault), "cannot be read, the payload %s", compressed);
+	else if (!relmq__json_check(body->json.bytes, body->json.len, syntax, sizeof(syntax)))
+		(void) relmq__fit_text(
+		    body->fault, sizeof(body->fault), "cannot be read, the payload is not JSON: %s", syntax);
+	return body->fault[0] == '\0';
+}
+
+void relmq__source_close_body(relmq__source_body *body)
+{
+	relmq__buf_free(&body->decompressed);
+}
+
+amqp_bytes_t relmq__source_read_with(
+    const relmq__source *id, relmq__msg *m, relmq__source_body *body, char why[RELMQ__SOURCE_WHY_SIZE])
+{
+	/* `max` bounds the copy of a value that is too long. */
+	[[gnu::cleanup(relmq__buf_free)]] relmq__buf found = { .max = 4 * RELMQ__SOURCE_MAX };
+
+	bool is_readable = id->source != RELMQ__SOURCE_PAYLOAD || relmq__source_open_body(body, m);
+	const char *wrong = is_readable ? find(id, m, body->json, &found) : body->fault;
+	if (wrong == NULL) {
+		amqp_bytes_t value = relmq__msg_bytes(m, found.data, found.len);
+		if (value.bytes != NULL)
+			return value;
+		wrong = "does not fit into memory";
+	}
+
+	(void) relmq__fit_text(why, RELMQ__SOURCE_WHY_SIZE, "%s", wrong);
+	return amqp_empty_bytes;
+}
+
 amqp_bytes_t relmq__source_read(const relmq__source *id, relmq__msg *m, char why[RELMQ__SOURCE_WHY_SIZE])
 {
-	amqp_bytes_t body = amqp_empty_bytes, value = amqp_empty_bytes;
-	char syntax[96] = "";
-	relmq__buf decompressed = { 0 };
-	relmq__buf found = { .max = 4 * RELMQ__SOURCE_MAX }; /* bounds the copy of a value that is too long */
-
-	bool in_body = id->source == RELMQ__SOURCE_PAYLOAD;
-	const char *compressed = in_body ? relmq__encoding_decompress(m, &decompressed, &body) : NULL;
-	const char *wrong =
-	    compressed != NULL ? "cannot be read, the payload " : "cannot be read, the payload is not JSON: ";
-	if (!in_body || (compressed == NULL && relmq__json_check(body.bytes, body.len, syntax, sizeof(syntax))))
-		wrong = find(id, m, body, &found);
-
-	if (wrong == NULL) {
-		value = relmq__msg_bytes(m, found.data, found.len);
-		if (value.bytes == NULL)
-			wrong = "does not fit into memory";
-	}
-	if (wrong != NULL)
-		(void) relmq__fit_text(
-		    why, RELMQ__SOURCE_WHY_SIZE, "%s%s", wrong, compressed != NULL ? compressed : syntax);
-
-	relmq__buf_free(&decompressed);
-	relmq__buf_free(&found);
-	return wrong == NULL ? value : amqp_empty_bytes;
+	[[gnu::cleanup(relmq__source_close_body)]] relmq__source_body body = { 0 };
+	return relmq__source_read_with(id, m, &body, why);
 }
 
 bool relmq__source_set_key(relmq__msg *m, amqp_bytes_t key)

@@ -3,6 +3,7 @@
 #ifndef RELMQ_RECORDS_MESSAGE_SOURCE_H
 #define RELMQ_RECORDS_MESSAGE_SOURCE_H
 
+#include "base/buf.h"
 #include "base/error.h"
 #include "mq/message.h"
 #include "json/path.h"
@@ -32,8 +33,16 @@ typedef struct relmq__source {
 	relmq__source_kind source;
 	relmq__json_step steps[RELMQ__JSON_STEPS_MAX];
 	size_t count;
-	const char *next; /* key_from: the paths behind a comma, for a message that lacks this one; or NULL */
+	const char *next; /* the paths behind a comma, for a message that lacks this one; or NULL */
+	bool must_agree;  /* a message in which two of those paths differ has no value */
 } relmq__source;
+
+typedef struct relmq__source_body { /* a payload, decompressed and checked once for several paths; zero at first */
+	bool is_open;
+	amqp_bytes_t json;
+	relmq__buf decompressed;
+	char fault[RELMQ__SOURCE_WHY_SIZE]; /* why the payload is no JSON; "": it is */
+} relmq__source_body;
 
 /** False: `from` is not empty, and names neither a header nor a path. */
 bool relmq__source_parse(relmq__source *id, const char *from);
@@ -43,6 +52,12 @@ bool relmq__source_parse(relmq__source *id, const char *from);
 /** The value, in the message's pool, and never cut. Empty: there is none, and `why` has a text such as "is missing".
  *  Takes time linear in the payload at most. */
 amqp_bytes_t relmq__source_read(const relmq__source *id, relmq__msg *m, char why[RELMQ__SOURCE_WHY_SIZE]);
+/** The same, for several values of one message. */
+amqp_bytes_t relmq__source_read_with(
+    const relmq__source *id, relmq__msg *m, relmq__source_body *body, char why[RELMQ__SOURCE_WHY_SIZE]);
+/** Opens `body`, unless it is open. False: the payload is no JSON. */
+bool relmq__source_open_body(relmq__source_body *body, const relmq__msg *m);
+void relmq__source_close_body(relmq__source_body *body);
 /** Makes `key`, which is borrowed, the message's business key. False: out of memory. */
 bool relmq__source_set_key(relmq__msg *m, amqp_bytes_t key);
 

@@ -72,12 +72,8 @@ void relmq__report_add_lasting(relmq__report *sum, const relmq__report *r)
 		sum->uncertain = r->uncertain;
 	if (r->database_fault.at_ms > sum->database_fault.at_ms)
 		sum->database_fault = r->database_fault;
-	if (r->reuse.at_ms > sum->reuse.at_ms)
-		sum->reuse = r->reuse;
 	if (r->ended.at_ms > sum->ended.at_ms)
 		sum->ended = r->ended;
-	if (r->other_payload.at_ms > sum->other_payload.at_ms)
-		sum->other_payload = r->other_payload;
 	if (r->former_credentials.at_ms > sum->former_credentials.at_ms)
 		sum->former_credentials = r->former_credentials;
 	if (r->id_from_unused.at_ms > sum->id_from_unused.at_ms)
@@ -216,13 +212,12 @@ char *relmq__report_to_json(const relmq__report *r)
 	for (size_t i = 0; i < r->ready_count; i++)
 		ready = append(ready, r->ready[i] >= 0 ? json_integer(r->ready[i]) : json_null());
 
-	json_t *all = json_pack("{ss sI sI sb so so so so sI ss so so s{sI ss} so so}", "host", r->host, "pid",
+	json_t *all = json_pack("{ss sI sI sb so so so so sI ss so s{sI ss} so so}", "host", r->host, "pid",
 	    (json_int_t) r->pid, "started_at_ms", (json_int_t) r->started_at_ms, "subscribed", r->subscribed, "total",
 	    counts_json(&r->total), "recent", counts_json(&r->recent), "failure", failure_json(&r->failure), "ready",
-	    ready, "longest_ms", (json_int_t) r->longest_ms, "longest_id", r->longest_id, "reuse",
-	    incident_json(&r->reuse), "ended", ended_json(r), "sessions", "lacking", (json_int_t) r->sessions.lacking,
-	    "refusal", r->sessions.refusal, "bottleneck", bottleneck_json(&r->bottleneck), "partitions",
-	    partitions_json(&r->partitions));
+	    ready, "longest_ms", (json_int_t) r->longest_ms, "longest_id", r->longest_id, "ended", ended_json(r),
+	    "sessions", "lacking", (json_int_t) r->sessions.lacking, "refusal", r->sessions.refusal, "bottleneck",
+	    bottleneck_json(&r->bottleneck), "partitions", partitions_json(&r->partitions));
 
 	bool whole = json_object_set_new(all, "wants", wants_json(&r->wants)) == 0 &&
 	    json_object_set_new(all, "version", json_string(r->version)) == 0 &&
@@ -240,7 +235,6 @@ char *relmq__report_to_json(const relmq__report *r)
 	    json_object_set_new(all, "database_fault", failure_json(&r->database_fault)) == 0 &&
 	    json_object_set_new(all, "bindings", bindings_json(r)) == 0 &&
 	    (!r->heeds_pauses || json_object_set_new(all, "heeds_pauses", json_true()) == 0) &&
-	    json_object_set_new(all, "other_payload", incident_json(&r->other_payload)) == 0 &&
 	    json_object_set_new(all, "former_credentials", incident_json(&r->former_credentials)) == 0 &&
 	    json_object_set_new(all, "id_from_unused", incident_json(&r->id_from_unused)) == 0 &&
 	    json_object_set_new(all, "once_per_unused", incident_json(&r->once_per_unused)) == 0 &&
@@ -396,7 +390,6 @@ bool relmq__report_from_json(relmq__report *r, const char *text)
 	r->longest_ms = number(all, "longest_ms");
 	read_text(r->longest_id, sizeof(r->longest_id), all, "longest_id");
 
-	read_incident(&r->reuse, json_object_get(all, "reuse"));
 	read_incident(&r->ended, json_object_get(all, "ended"));
 	for (size_t i = 0; i < RELMQ__REPORT_REPEATS; i++)
 		read_incident(
@@ -415,7 +408,6 @@ bool relmq__report_from_json(relmq__report *r, const char *text)
 		read_set(unacked, "partitions_in_order"), number(unacked, "changes"),
 		json_is_true(json_object_get(unacked, "idle")) };
 
-	read_incident(&r->other_payload, json_object_get(all, "other_payload"));
 	read_incident(&r->former_credentials, json_object_get(all, "former_credentials"));
 	read_incident(&r->id_from_unused, json_object_get(all, "id_from_unused"));
 	read_incident(&r->once_per_unused, json_object_get(all, "once_per_unused"));

@@ -18,7 +18,6 @@ enum { RELMQ__READY_SAMPLES = 10, RELMQ__REPORT_NAME_SIZE = 256, RELMQ__VERSION_
 	X(retried)                                                                                 \
 	X(parked)                                                                                  \
 	X(duplicates)                                                                              \
-	X(ids_reused)                                                                              \
 	X(keyless)                 /* those of `done` that no key has kept in order */             \
 	X(once_per_drops)          /* those of `duplicates` whose step another message had done */ \
 	X(once_per_other_payloads) /* those of `once_per_drops` whose payload differed from that message's */
@@ -149,10 +148,8 @@ typedef struct relmq__report {
 	relmq__report_counts recent;                              /* within alerts.window */
 	relmq__report_success successes[RELMQ__REPORT_SUCCESSES]; /* newest first; none before 0.7.0 */
 	relmq__report_failure failure;
-	relmq__report_incident reuse;                          /* dropped, because another payload had used its id */
 	relmq__report_incident ended;                          /* a message whose handler ended the transaction */
 	relmq__report_incident repeats[RELMQ__REPORT_REPEATS]; /* messages that may take effect twice; newest first */
-	relmq__report_incident other_payload;                  /* dropped by once_per, although its payload differed */
 	relmq__report_incident id_from_unused;  /* the process's first message whose own id overruled id_from */
 	relmq__report_incident once_per_unused; /* its first command or undo of a saga, if the queue has once_per */
 	relmq__report_failure uncertain; /* the last message that is done, but may have had a wrong or partial effect */

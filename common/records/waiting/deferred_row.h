@@ -3,6 +3,7 @@
 #define RELMQ_RECORDS_WAITING_DEFERRED_ROW_H
 
 #include "db/times.h"
+#include "records/message/inbox.h"
 
 /* The SQL condition that a key scheduler has leased the row with the alias `row`. next_attempt_at is then the end of
  * the lease, and no due time. */
@@ -18,6 +19,13 @@
 
 /* relmq__payload_hash() of the row, as a SQL expression. */
 #define RELMQ__PAYLOAD_HASH_SQL "CONV(LEFT(SHA2(payload, 256), 16), 16, 10)"
+
+/* The SQL condition that the row `i` of message_inbox has no other payload than the row `d`; never NULL. */
+#define RELMQ__SQL_NO_OTHER_PAYLOAD "IFNULL(i.payload_hash = CAST(" RELMQ__PAYLOAD_HASH_SQL " AS UNSIGNED), TRUE)"
+/* The SQL condition that the message of the row `d` is done. A conflict is not, although its id is. */
+#define RELMQ__SQL_DEFERRED_IS_DONE                                                    \
+	"(SELECT i.state = " RELMQ__SQL_INBOX_DONE " AND " RELMQ__SQL_NO_OTHER_PAYLOAD \
+	" FROM message_inbox i WHERE i.consumer = d.consumer AND i.msg_id = d.msg_id)"
 
 /* The time that lies `age_us` back, or NULL for an age of 0. */
 #define RELMQ__SQL_AGO(age_us) RELMQ__NOW_MINUS("NULLIF(" age_us ", 0)")

@@ -65,16 +65,31 @@ static void begin_values(relmq__deferred_table *t, const relmq__deferred_row *ro
 	relmq__buf_adds(sql, row->tries->reason != NULL ? "," : "NULL,");
 }
 
+/* Appends the msg_id of the row for the case that its id has a row with another payload. */
+static void add_other_id(relmq__buf *sql, const relmq__deferred_row *row, unsigned long crc)
+{
+	char suffix[16];
+	size_t suffix_len = (size_t) snprintf(suffix, sizeof(suffix), RELMQ__DEFERRED_OTHER_PAYLOAD, crc);
+	int kept = (int) relmq__min(row->id.len, RELMQ__DEFERRED_NAME_BYTES - suffix_len);
+	relmq__sql_addf(sql, "CONCAT(%.*s:bytes, %s:bytes)", kept, (const char *) row->id.bytes, suffix);
+}
+
 void relmq__deferred_table_add(relmq__deferred_table *t, const relmq__deferred_row *row)
 {
 	begin_values(t, row);
-	relmq__sql_bytes(&t->sql, row->id.bytes, row->id.len);
+	if (row->is_other_payload)
+		add_other_id(&t->sql, row, crc32_z(0, row->body.bytes, row->body.len));
+	else
+		relmq__sql_bytes(&t->sql, row->id.bytes, row->id.len);
 	relmq__buf_adds(&t->sql, ")");
 }
 
+#define COUNT_COPY " ON DUPLICATE KEY UPDATE copies = copies + 1"
+
+/* ~0 + 1 overflows, which is an error in every sql_mode. */
 void relmq__deferred_table_or_join(relmq__deferred_table *t)
 {
-	relmq__buf_adds(&t->sql, " ON DUPLICATE KEY UPDATE copies = copies + 1");
+	relmq__buf_adds(&t->sql, COUNT_COPY " + ~0 * (payload <> VALUES(payload))");
 }
 
 /* Follows the assignment to `copies`, and notes a copy that was written at `us`. */
@@ -92,10 +107,7 @@ void relmq__deferred_table_add_or_join(
 {
 	relmq__buf *sql = &t->sql;
 	const char *id = row->id.bytes;
-	char suffix[16];
 	unsigned long crc = crc32_z(0, row->body.bytes, row->body.len);
-	size_t suffix_len = (size_t) snprintf(suffix, sizeof(suffix), RELMQ__DEFERRED_OTHER_PAYLOAD, crc);
-	size_t kept = RELMQ__DEFERRED_NAME_BYTES - suffix_len;
 
 	relmq__buf_reset(sql);
 	relmq__sql_addf(sql,
@@ -106,9 +118,9 @@ void relmq__deferred_table_add_or_join(
 
 	relmq__buf_reset(sql);
 	begin_values(t, row);
-	relmq__sql_addf(sql, "IF(@relmq_other, CONCAT(%.*s:bytes, %s:bytes), %.*s:bytes))",
-	    (int) (relmq__min(row->id.len, kept)), id, suffix, (int) row->id.len, id);
-	relmq__deferred_table_or_join(t);
+	relmq__buf_adds(sql, "IF(@relmq_other, ");
+	add_other_id(sql, row, crc);
+	relmq__sql_addf(sql, ", %.*s:bytes))" COUNT_COPY, (int) row->id.len, id);
 	relmq__buf_addf(sql, NOTE_COPY("%lld"), created_us(msg));
 	(void) relmq__multi_query_add(multi, sql, RELMQ__MULTI_PLAIN);
 }

@@ -25,6 +25,7 @@ typedef struct relmq__deferred_row { /* borrows all that it points to */
 	amqp_bytes_t key, id, body;
 	const amqp_basic_properties_t *props;
 	int64_t due_in_ms;                  /* below 0: the row has no due time, and waits behind its list */
+	bool is_other_payload;              /* the id has a row with another payload, so this row's id gets a suffix */
 	const relmq__deferred_tries *tries; /* NULL: the message is new. In one INSERT, all rows have this or none. */
 } relmq__deferred_row;
 
@@ -39,7 +40,8 @@ void relmq__deferred_table_free(relmq__deferred_table *t);
  *  if the consumer has a row with the id already. */
 void relmq__deferred_table_add(relmq__deferred_table *t, const relmq__deferred_row *row);
 /** Ends the INSERT in t->sql so that a message whose id has a row only raises `copies` of that row. The server counts
- *  such a message as two affected rows. */
+ *  such a message as two affected rows. If that row has another payload, the statement fails with ER_DATA_OUT_OF_RANGE,
+ *  and changes nothing. */
 void relmq__deferred_table_or_join(relmq__deferred_table *t);
 /** Adds statements to `multi` that insert the row, or raise `copies` of the row with the same id and payload. Another
  *  payload under the same id gets a row of its own, with a suffix to the id. `row` is made of `msg`. */

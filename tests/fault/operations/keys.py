@@ -47,6 +47,7 @@ VALUES: dict[str, list[Any]] = {
     QUEUE + "name": ["orders.renamed"],
     QUEUE + "id_from": ["payload.n", "random", "cloudevent"],
     QUEUE + "once_per": ["payload.n"],
+    QUEUE + "compare": [[]],
     QUEUE + "key_from": ["payload.n", "routing_key"],
     QUEUE + "isolation": ["read committed", "server", "repeatable read", "serializable"],
     QUEUE + "time_zone": ["UTC", "server", "+08:00"],

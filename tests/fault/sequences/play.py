@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from sequences.model import NAMED, ONCE_PER, Broken, Entry, Fate, Message, Model, Pair, Told, queue_of
+from sequences.model import NAMED, Broken, Entry, Fate, Message, Model, Pair, Told, queue_of
 from sequences.place import Place
 from sequences.service import EXCHANGE, LAG_S, ROLES, Problem, Service, expect, poll
 from sequences.steps import EVENTS, OWNERS, PLAIN, Step
@@ -487,12 +487,6 @@ class Play:
             yield ("resend",)
         yield from ((verb, queue) for verb in ("retry", "replay") for queue in OWNERS)
 
-    def _expect_no_reuse(self) -> None:
-        """A repeat has another payload than its first message, but no id is ever written with two payloads."""
-        for _, problem in self._problems() if self.model.last.duplicates else ():
-            if problem.name == "ids-reused":
-                raise Broken(ONCE_PER, "status calls the id of a repeat reused", problem.sentence)
-
     def finish(self) -> None:
         """Mends all, and does what status and the manual say. Then nothing may be left."""
         self.note("# the end: everything is mended and repaired")
@@ -500,4 +494,3 @@ class Play:
             if not [step for step in self._repairs() if self.take(step)] or not self.model.unfinished():
                 break
         self.model.expect_finished()
-        self._expect_no_reuse()

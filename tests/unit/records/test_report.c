@@ -43,10 +43,10 @@ static void assert_counts(const relmq__report_counts *got, uint64_t step)
 Test(report, the_json_keeps_the_released_names)
 {
 	static const char counters[] =
-	    "\"total\":{\"done\":1,\"retried\":2,\"parked\":3,\"duplicates\":4,\"ids_reused\":5,\"keyless\":6,";
+	    "\"total\":{\"done\":1,\"retried\":2,\"parked\":3,\"duplicates\":4,\"keyless\":6,";
 	static const char latency[] = ",\"latency_sum_us\":7,\"latency_buckets\":[8,9,0,";
 	relmq__report report = {
-		.total = { .done = 1, .retried = 2, .parked = 3, .duplicates = 4, .ids_reused = 5, .keyless = 6 },
+		.total = { .done = 1, .retried = 2, .parked = 3, .duplicates = 4, .keyless = 6 },
 	};
 	report.total.latency = (relmq_histogram){ .count = 17, .sum_us = 7, .buckets = { 8, 9 } };
 

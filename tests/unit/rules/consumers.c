@@ -50,25 +50,6 @@ RULE(connections_lacking, "orders")
 
 /* --- incidents ---------------------------------------------------------------------- */
 
-RULE(ids_reused, "orders")
-{
-	NO_IF(s->consumers.process_count = 0);
-	GIVEN(r->reuse = (relmq__report_incident){ AGO_MS(DAY - 1), "m-1" }, r->total.ids_reused = 4);
-	YES("4 so far ... 23h ago ... m-1 ... send them again", .command = "relmq trace m-1", .flow = MOVES);
-	YES_IF((consumer_ended(HOUR)), "4 so far");
-	YES_IF((r->reuse.at_ms = AGO_MS(-MINUTE)), "the last 0s ago");
-	NO_IF(r->reuse.at_ms = AGO_MS(DAY));
-	NO_IF(r->reuse.at_ms = 0);
-	NO_IF(limits->ids_reused_ms = 0, read_only());
-	NOT_KNOWN_IF(IS_READ_ONLY, read_only());
-
-	/* An id comes from a user, and reaches a terminal and a shell. */
-	YES_IF((TEXT(r->reuse.msg_id, "-x")), "-x", .command = "relmq trace -- -x");
-	YES_IF((TEXT(r->reuse.msg_id, "a; b")), "a; b", .command = "relmq trace 'a; b'");
-	YES_IF((TEXT(r->reuse.msg_id, "a\n\t\033\377b")), "id a  ??b;",
-	    .command = "relmq trace $'a\\x0a\\x09\\x1b\\xffb'");
-}
-
 static void repeated(size_t count)
 {
 	for (size_t i = 0; i < count; i++) {

@@ -51,7 +51,6 @@ static void rename_all(void)
 		queue->name = name;
 		ID(queue->work.name);
 		ID(sum->longest_id);
-		ID(sum->reuse.msg_id);
 		ID(sum->ended.msg_id);
 		ID(sum->uncertain.msg_id);
 		ID(sum->overtaken.msg_id);

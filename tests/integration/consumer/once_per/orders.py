@@ -32,6 +32,7 @@ def message(msg_id, order, step="placed", gate="open", key=None, **more):
 
 class Orders(Case):
     once_per = "payload.order"
+    compare = []  # a payload names its gate, so the repeats of these tests differ; test_conflicts.py has the default
     keys = {}  # further keys of the queue
 
     def prepare(self):
@@ -49,8 +50,8 @@ class Orders(Case):
 
     def queues(self, **keys):
         """A failure parks its message at once, unless `keys` say otherwise."""
-        queue = {"queue": "orders", "once_per": self.once_per, "max_attempts": 1, "on_error": "attempt",
-                 "handler": self.own_handler} | self.keys | keys
+        queue = {"queue": "orders", "once_per": self.once_per, "compare": self.compare, "max_attempts": 1,
+                 "on_error": "attempt", "handler": self.own_handler} | self.keys | keys
         return [{name: value for name, value in queue.items() if value is not None}, MAILS]
 
     def use(self, **keys):
@@ -141,7 +142,8 @@ class InPlugin:
         return {"kind": "plugin", "path": str(BUILD / "tests/sql_plugin.so")}
 
     def payload(self, m):
-        values = ", ".join(literal(str(value)) for value in (m["body"]["order"], m["type"], m["id"], m["body"]["gate"]))
+        columns = m["body"]["order"], m["type"], m.get("as", m["id"]), m["body"]["gate"]
+        values = ", ".join(literal(str(value)) for value in columns)
         return "\n".join([*m["body"].get("before", []), f"{EFFECT} ({values})", *m["body"].get("after", [])])
 
 

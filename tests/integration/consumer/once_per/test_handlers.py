@@ -53,7 +53,7 @@ class AnyHandler:
         self.assertEqual(self.number("SELECT COUNT(*) FROM message_inbox d JOIN effects e ON e.msg_id = d.duplicate_of"
                                      " AND d.msg_id LIKE CONCAT('m', e.order_id, '-%')"), len(backlog) - 100)
         self.until(lambda: self.counted("once_per_drops"), len(backlog) - 100)
-        self.assertEqual((self.counted("ids_reused"), self.counted("retried"), self.parked()), (0, 0, {}))
+        self.assertEqual((self.counted("retried"), self.parked()), (0, {}))
 
     def for_two(self):
         return {"consumers": "all"} if "rabbitmq" in self.servers else {}

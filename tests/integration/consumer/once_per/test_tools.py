@@ -25,16 +25,12 @@ class Status(Orders):
         self.write(message("c", 42, amount=7))  # a copy of a dropped message is an ordinary duplicate
         self.until(lambda: self.counted("duplicates"), 3)
         self.assertIn("2 dropped by once_per (1 with another payload)", self.status())
-        self.assertIn("duplicates: 1 of the 2 dropped messages had another payload than the one that came first,"
-                      " last c", self.status())
-        self.assertNotIn("ids-reused", self.problems())
-        self.assertIn("message c is dropped by once_per, although its payload differs from that of message a",
-                      consumer.log())
+        self.assertEqual(self.problems(), [])
 
         self.serve()
         series = 'once_per_dropped_messages_total{{queue="orders",payload="{}"}}'
         self.assertEqual([self.metrics()[series.format(payload)] for payload in ("same", "other")], [1, 1])
-        self.assertRegex(self.get("/queue?name=orders").text, "Dropped by once_per</dt><dd>2<.*1 of the 2 dropped")
+        self.assertRegex(self.get("/queue?name=orders").text, "Dropped by once_per</dt><dd>2<")
 
     def test_the_trace_of_an_entity_has_the_dropped_messages(self):
         self.configure(publisher={"keep_sent": True})

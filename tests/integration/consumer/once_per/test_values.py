@@ -44,13 +44,6 @@ class Values(Orders):
         self.run_each(message("a", 42) | {"key": ""}, message("b", 42) | {"key": ""})
         self.assertEqual((self.sql(STEPS), self.sql(DROPPED)), ("42:placed", "b<a"))
 
-    def test_the_first_of_several_paths(self):
-        self.use(once_per="payload.refund, payload.order")
-        self.until_logged(self.consumer(), "once_per takes only the first of its paths that a message has")
-        self.assertIn("does not combine them", self.call("relmq", "--check-config"))
-        self.run_each(message("a", 42), message("b", 42, refund=7), message("c", 43, refund=7))
-        self.assertEqual((self.sql(STEPS), self.sql(DROPPED)), ("42:placed,7:placed", "c<b"))
-
     def test_the_steps_of_a_former_source_stop_only_the_same_payload(self):
         self.use()
         consumer = self.consumer()
@@ -59,8 +52,8 @@ class Values(Orders):
 
         self.use(once_per="payload.refund, payload.order")
         self.consumer()
-        self.run_each(message("b", 42), message("c", 99, refund=42), message("d", 98, refund=42))
-        self.assertEqual((self.sql(EFFECTS), self.sql(DROPPED)), ("42:placed:a,99:placed:c", "b<a,d<c"))
+        self.run_each(message("b", 42), message("c", "", refund=42), message("d", None, refund=42))
+        self.assertEqual((self.sql(EFFECTS), self.sql(DROPPED)), (":placed:c,42:placed:a", "b<a,d<c"))
 
     def test_a_message_that_the_handler_ignores_needs_no_value_and_takes_no_step(self):
         when = [{"routing_key": "order.placed", "statements": [STORE]}, {"routing_key": "order.*", "statements": []}]

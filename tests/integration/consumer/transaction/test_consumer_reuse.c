@@ -1,13 +1,14 @@
-/* test_consumer_reuse.c - a message id that comes again with another payload is dropped, but not in silence. */
+/* test_consumer_reuse.c - a message id that comes again with another payload is parked. */
 #include <criterion/criterion.h>
 #include <stdlib.h>
 
 #include "support/handlers/testexec.h"
 
-#define REUSED "was used before for another payload"
+#define REUSED "conflict with message a, which had the same id and another payload"
 
 static env e;
 static proc consumer;
+static int parked_before;
 
 static void close_env(void)
 {
@@ -45,17 +46,13 @@ static void consume_copies(void)
 	    5, 3);
 }
 
-/* The hashes are those that SQL computes. */
-static void expect_one_line_for_two_copies(void)
+/* Nothing tells these two copies apart, so each is parked. */
+static void expect_both_copies_parked(void)
 {
-	char *line = env_text(&e,
-	    "SELECT CONCAT('message id a " REUSED " (hash ', LEFT(SHA2('first', 256), 16),"
-	    " ', now ', LEFT(SHA2('second', 256), 16), ')')");
+	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == parked_before + 2);
 	EVENTUALLY(SOON_MS, proc_said(&consumer, "\"ids_reused\":2,"));
 	consumer_stop(&consumer);
-	cr_expect(proc_said(&consumer, line), "%s", line);
-	cr_expect_eq(proc_said_times(&consumer, REUSED), 1);
-	free(line);
+	cr_expect(proc_said(&consumer, REUSED));
 }
 
 static void expect_no_line(void)
@@ -69,8 +66,8 @@ static void reuse_an_id(void)
 {
 	consume_originals();
 	consume_copies();
-	expect_one_line_for_two_copies();
-	cr_expect_eq(consumer_total(&consumer, "duplicates"), 4);
+	expect_both_copies_parked();
+	cr_expect_eq(consumer_total(&consumer, "duplicates"), 2);
 }
 
 Test(reuse, in_batches, QUICK)
@@ -105,6 +102,7 @@ Test(reuse, a_corrected_payload_is_none, GATE)
 	consume(&(note){ .id = "a", .order = "reject" }, 1, 0);
 	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 1);
 	consumer_stop(&consumer);
+	parked_before = 1;
 	reuse_an_id();
 }
 
@@ -114,7 +112,14 @@ Test(reuse, behind_a_held_key, GATE)
 		with_body("a", "first"), with_body("a", "second"), with_body("a", "second") };
 	consumer_open(&e, &(setup){ .tiers = "\"1h\"", .consumer = ONE_WORKER, .queue = "\"on_retry\":\"hold_key\"" });
 	consume(notes, 5, 0);
-	expect_one_line_for_two_copies();
+	EVENTUALLY(SOON_MS, env_number(&e, "SELECT SUM(copies) FROM message_deferred") == 2);
+	expect_no_line();
+
+	/* Neither payload has run, so each has a row. */
+	char *rows = env_text(&e,
+	    "SELECT GROUP_CONCAT(LEFT(msg_id, 2), payload ORDER BY position) FROM message_deferred WHERE copies = 1");
+	cr_expect_str_eq(rows, "afirst,a#second");
+	free(rows);
 }
 
 Test(reuse, rows_without_a_hash_say_nothing)

@@ -1,4 +1,4 @@
-/* test_quiet_faults.c - faults during which every program runs and no message fails: reused ids, too few sessions, a
+/* test_quiet_faults.c - faults during which every program runs and no message fails: too few sessions, a
  * clock that went back, a locked row. */
 #include "integration/admin/health/problems/rig.h"
 #include "support/consumer/testconsumer.h"
@@ -55,39 +55,6 @@ static bool status_says(char *option, const char *text)
 }
 
 /* --- consumers ---------------------------------------------------------------------- */
-
-Test(quiet_faults, ids_reused_outlasts_the_consumer_and_ends_after_its_time)
-{
-	env_publish(&e, e.queue, "one-for-all", NULL, "1", 1);
-	env_publish(&e, e.queue, "one-for-all", NULL, "1", 1);
-	consumer = consumer_start(&e, LAST_REPORT);
-	EVENTUALLY(SOON_MS, status_says("--json", "\"duplicates\":1"));
-	expect_answer("ids-reused", NO);
-
-	for (const char *body = "234"; *body != '\0'; body++)
-		env_publish(&e, e.queue, "one-for-all", NULL, body, 1);
-	EVENTUALLY(SOON_MS, status_says("ids-reused", "3 so far"));
-	cr_expect_eq(proc_stop(&consumer, SOON_MS), 0);
-	expect_answer("ids-reused", YES);
-	problem_says("command=relmq trace one-for-all --config /");
-	configure("\"ids_reused\":\"0s\"");
-	expect_answer("ids-reused", NO);
-	configure("");
-	env_sql(&e,
-	    "UPDATE relmq_consumer_sum"
-	    " SET report = JSON_SET(report, '$.reuse.at_ms', (UNIX_TIMESTAMP() - 23 * 3600) * 1000)");
-	expect_answer("ids-reused", YES);
-	configure("\"ids_reused\":\"22h\"");
-	expect_answer("ids-reused", NO);
-}
-
-Test(quiet_faults, ids_reused_within_one_batch)
-{
-	for (const char *body = "123456789"; *body != '\0'; body++)
-		env_publish(&e, e.queue, "one-for-all", NULL, body, 1);
-	consumer = consumer_start(&e, NULL);
-	EVENTUALLY(SOON_MS, status_says("ids-reused", "8 so far"));
-}
 
 Test(quiet_faults, a_consumer_that_stands_by_is_counted)
 {

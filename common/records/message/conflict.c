@@ -1,0 +1,73 @@
+/* records/message/conflict.c - writes and reads the headers of a conflict, and derives its id. */
+#include "records/message/conflict.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "base/minmax.h"
+#include "base/utf8.h"
+#include "mq/fields.h"
+
+enum { HASH_DIGITS = 16, NAME_MAX_BYTES = 255 };
+
+bool relmq__conflict_mark(relmq__msg *m, amqp_bytes_t first, uint64_t hash)
+{
+	static const char *const names[] = { RELMQ__CONFLICT_H_FIRST, RELMQ__CONFLICT_H_HASH,
+		RELMQ__CONFLICT_H_FORCED };
+	char digits[HASH_DIGITS + 1];
+	(void) snprintf(digits, sizeof(digits), "%016llx", (unsigned long long) hash);
+
+	const amqp_table_entry_t added[] = { relmq__entry_text(RELMQ__CONFLICT_H_FIRST, first),
+		relmq__entry_text(RELMQ__CONFLICT_H_HASH, amqp_cstring_bytes(digits)) };
+	return relmq__msg_edit_headers(m, names, 3, added, 2);
+}
+
+/* The hash covers the id too, because a long id is cut. */
+bool relmq__conflict_mark_reused_id(relmq__msg *m, uint64_t payload_hash)
+{
+	amqp_bytes_t id = m->props.message_id;
+	if (!relmq__conflict_mark(m, id, payload_hash ^ relmq__payload_hash(id.bytes, id.len)))
+		return false;
+
+	amqp_bytes_t own_id = relmq__conflict_name(m, id);
+	if (own_id.len == 0)
+		return false;
+	m->props.message_id = own_id;
+	return true;
+}
+
+bool relmq__conflict_stays_parked(const relmq__msg *m)
+{
+	return relmq__msg_header(m, RELMQ__CONFLICT_H_FIRST) != NULL &&
+	    relmq__msg_header(m, RELMQ__CONFLICT_H_FORCED) == NULL;
+}
+
+bool relmq__conflict_is_forced(const relmq__msg *m)
+{
+	return relmq__msg_header(m, RELMQ__CONFLICT_H_FIRST) != NULL &&
+	    relmq__msg_header(m, RELMQ__CONFLICT_H_FORCED) != NULL;
+}
+
+bool relmq__conflict_force(relmq__msg *m)
+{
+	const amqp_table_entry_t forced = relmq__entry_int(RELMQ__CONFLICT_H_FORCED, 1);
+	return relmq__msg_edit_headers(m, NULL, 0, &forced, 1);
+}
+
+amqp_bytes_t relmq__conflict_name(relmq__msg *m, amqp_bytes_t name)
+{
+	static const char joint[] = "/conflict-";
+	char text[NAME_MAX_BYTES];
+	amqp_bytes_t hash = relmq__msg_header_bytes(m, RELMQ__CONFLICT_H_HASH);
+	size_t hash_len = relmq__min(hash.len, (size_t) HASH_DIGITS), joint_len = sizeof(joint) - 1;
+	size_t len = relmq__utf8_cut(name.bytes, name.len, sizeof(text) - joint_len - HASH_DIGITS);
+
+	memcpy(text, name.bytes, len);
+	memcpy(text + len, joint, joint_len);
+	if (hash_len > 0) /* a person may have removed the header */
+		memcpy(text + len + joint_len, hash.bytes, hash_len);
+
+	amqp_bytes_t copy = relmq__msg_bytes(m, text, len + joint_len + hash_len);
+	return copy.bytes != NULL ? copy : amqp_empty_bytes;
+}

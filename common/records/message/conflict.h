@@ -1,0 +1,39 @@
+/* records/message/conflict.h - the headers that mark a message as a conflict, and the one that lets it run.
+ *
+ * A conflict has the id of a finished message, or its step of once_per, but another payload. It is parked. The mark
+ * stays on the message, so a consumer parks it again however it comes back, unless a person has forced the replay.
+ * Knows no database and no connection. */
+#ifndef RELMQ_RECORDS_MESSAGE_CONFLICT_H
+#define RELMQ_RECORDS_MESSAGE_CONFLICT_H
+
+#include "mq/message.h"
+
+#define RELMQ__CONFLICT_H_FIRST "x-relmq-conflict" /* the id of the message that came first */
+/* 16 hex digits, which are equal in the repeats of one conflict. They are fixed when the message is marked, so neither
+ * an edit nor a change of `compare` gives a forced conflict a second effect. */
+#define RELMQ__CONFLICT_H_HASH   "x-relmq-conflict-hash"
+#define RELMQ__CONFLICT_H_FORCED "x-relmq-forced"
+
+/** Marks `m` as a conflict with the message `first`, and takes back an earlier force. False: out of memory. */
+bool relmq__conflict_mark(relmq__msg *m, amqp_bytes_t first, uint64_t hash);
+/** Marks a message whose id another payload has used, and gives it an id of its own: ID/conflict-HASH. So one id still
+ *  names one message in all tables, and each copy of the conflict gets the same id. False: out of memory. */
+bool relmq__conflict_mark_reused_id(relmq__msg *m, uint64_t payload_hash);
+
+/** Whether `m` is marked, and not forced. */
+bool relmq__conflict_stays_parked(const relmq__msg *m);
+/** Whether `m` is marked and forced. */
+bool relmq__conflict_is_forced(const relmq__msg *m);
+/** Lets a message run for which relmq__conflict_stays_parked() holds. False: out of memory. */
+bool relmq__conflict_force(relmq__msg *m);
+
+/** `name` followed by "/conflict-" and the hash of the marked message `m`, in its pool. `name` is cut so that the
+ *  result has at most 255 bytes. Empty: out of memory. */
+amqp_bytes_t relmq__conflict_name(relmq__msg *m, amqp_bytes_t name);
+
+/* relmq__conflict_stays_parked() as a SQL condition, for the JSON text in message_parked.headers. */
+#define RELMQ__SQL_CONFLICT_STAYS_PARKED                                                                  \
+	"IF(JSON_VALID(headers), JSON_CONTAINS_PATH(headers, 'one', '$.\"" RELMQ__CONFLICT_H_FIRST "\"')" \
+	" AND NOT JSON_CONTAINS_PATH(headers, 'one', '$.\"" RELMQ__CONFLICT_H_FORCED "\"'), FALSE)"
+
+#endif
