@@ -44,7 +44,7 @@ static void begin_value(relmq__json_stream *s, char c)
 	} else if (s->depth == RELMQ__JSON_DEPTH_MAX) {
 		s->fault = "it is nested too deeply";
 	} else {
-		s->closers[s->depth++] = c == '{' ? '}' : ']';
+		s->end_brackets[s->depth++] = c == '{' ? '}' : ']';
 		s->expected = c == '{' ? RELMQ__JSON_NAME_OR_BRACKET : RELMQ__JSON_VALUE_OR_BRACKET;
 	}
 }
@@ -54,7 +54,7 @@ static void read_token(relmq__json_stream *s, char c)
 {
 	bool may_close = s->expected == RELMQ__JSON_VALUE_OR_BRACKET || s->expected == RELMQ__JSON_NAME_OR_BRACKET ||
 	    s->expected == RELMQ__JSON_COMMA_OR_BRACKET;
-	if (may_close && s->depth > 0 && c == s->closers[s->depth - 1]) {
+	if (may_close && s->depth > 0 && c == s->end_brackets[s->depth - 1]) {
 		s->depth--;
 		s->expected = RELMQ__JSON_COMMA_OR_BRACKET;
 		return;
@@ -86,7 +86,7 @@ static void read_token(relmq__json_stream *s, char c)
 		break;
 	case RELMQ__JSON_COMMA_OR_BRACKET:
 		if (s->depth > 0 && c == ',')
-			s->expected = s->closers[s->depth - 1] == '}' ? RELMQ__JSON_NAME : RELMQ__JSON_VALUE;
+			s->expected = s->end_brackets[s->depth - 1] == '}' ? RELMQ__JSON_NAME : RELMQ__JSON_VALUE;
 		else if (s->depth > 0)
 			s->fault = "a comma or a closing bracket is expected";
 		else if (c != '\0') /* a program in C may send its string's end too */

@@ -39,8 +39,8 @@ typedef struct relmq__json_stream { /* zero, apart from the names: nothing is re
 	relmq__json_expected expected; /* behind the current string or word */
 	bool in_string, is_escaped, in_word;
 	size_t depth;
-	char closers[RELMQ__JSON_DEPTH_MAX];    /* the bracket that closes each open array or object */
-	char name[RELMQ__JSON_PICKED_NAME_MAX]; /* the beginning of the outermost object's last name */
+	char end_brackets[RELMQ__JSON_DEPTH_MAX]; /* the bracket that closes each open array or object */
+	char name[RELMQ__JSON_PICKED_NAME_MAX];   /* the beginning of the outermost object's last name */
 	size_t name_len;
 	relmq__json_picked *reading; /* the next byte belongs to its value */
 } relmq__json_stream;

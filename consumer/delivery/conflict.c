@@ -30,19 +30,33 @@ bool relmq__conflict_reuses_id(const relmq_delivery *d)
 	return d->saga.role == RELMQ__ROLE_NONE && !relmq__is_repair(d);
 }
 
-void relmq__conflict_judge_id(relmq_delivery *d)
+static void reject_for_id(relmq_delivery *d, const char *doubt)
 {
-	if (!relmq__conflict_reuses_id(d)) {
-		relmq__delivery_move(d, RELMQ__DELIVERY_DUPLICATE);
-		return;
-	}
-
 	d->conflict.kind = RELMQ__CONFLICT_OF_ID;
 	relmq_delivery_reason(d,
-	    "conflict with message %s, which had the same id and another payload; let the sender give each message an"
+	    "conflict with message %s, which had the same id and another payload%s; let the sender give each message an"
 	    " id of its own; " HOW_TO_RUN,
-	    relmq_delivery_id(d));
+	    relmq_delivery_id(d), doubt);
 	relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
+}
+
+void relmq__conflict_judge_id(relmq_delivery *d)
+{
+	if (relmq__conflict_reuses_id(d))
+		reject_for_id(d, "");
+	else
+		relmq__delivery_move(d, RELMQ__DELIVERY_DUPLICATE);
+}
+
+/* A replay is no second message: a person may have corrected its payload. */
+bool relmq__conflict_differs_from_call(const relmq_delivery *d)
+{
+	return relmq__conflict_reuses_id(d) && relmq__msg_header(d->msg, "x-relmq-replayed") == NULL;
+}
+
+void relmq__conflict_reject_for_call(relmq_delivery *d)
+{
+	reject_for_id(d, ", and may have taken effect");
 }
 
 /* --- the step --------------------------------------------------------------------------------- */
@@ -95,7 +109,7 @@ void relmq__conflict_judge_step(relmq_delivery *d)
 
 	amqp_bytes_t own_step = amqp_empty_bytes;
 	if (relmq__conflict_is_forced(d->msg) && !d->conflict.has_own_step)
-		own_step = relmq__conflict_name(d->msg, d->once.step);
+		own_step = relmq__conflict_step(d->msg, d->once.step);
 	if (own_step.len == 0) {
 		reject_for_step(d, is_done);
 		return;
@@ -114,7 +128,7 @@ bool relmq__conflict_mark_delivery(relmq_delivery *d)
 
 	uint64_t compared = d->once.compare_hash != 0 ? d->once.compare_hash : d->inbox.payload_hash;
 	if (d->conflict.kind == RELMQ__CONFLICT_OF_ID)
-		d->conflict.is_marked = relmq__conflict_mark_reused_id(d->msg, d->inbox.payload_hash);
+		d->conflict.is_marked = relmq__conflict_mark_reused_id(d->msg, d->inbox.payload_hash, compared);
 	else
 		d->conflict.is_marked = relmq__conflict_mark(d->msg, d->once.found.holder, compared);
 	return d->conflict.is_marked;

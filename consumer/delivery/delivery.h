@@ -198,12 +198,13 @@ struct relmq_delivery {
 		bool locked;                  /* another session had locked the row at the last check */
 		uint64_t epoch;               /* the claim's epoch while an external handler has the message; else 0 */
 		uint64_t payload_hash;        /* see inbox/hashes.h; 0: not known */
-		uint64_t known_hash;          /* the payload hash of the earlier message with this id */
+		uint64_t known_hash;          /* the payload hash that the id's row has */
 		uint64_t key_hash;            /* of the business key; 0: none, or not known */
 		amqp_bytes_t idempotency_key; /* what an external handler gets in place of the id; or empty */
 		uint64_t step_hash;       /* of the step that its external handler's calls were for; 0: they had none */
 		uint32_t once_per_hash;   /* of the once_per that had found this step */
 		uint64_t untouched_epoch; /* if just below `epoch`: no call has had an effect */
+		bool is_untouched;        /* at the release: nor has the call under this claim */
 	} inbox;
 
 	/* Owner: the worker, through inbox/once_per.h. The members before `keeps_key` are set on arrival. */

@@ -1,8 +1,8 @@
 /* consumer/inbox/hashes.h - the two hashes in a row of message_inbox. Each is the first 8 bytes of a SHA-256 as a
  * big-endian number, and NULL (0 in memory) means "not known".
  *
- * `payload_hash` tells a conflict from a duplicate. It is written together with DONE, so it is that of the payload
- * that had the effect.
+ * `payload_hash` tells a conflict from a duplicate. In a DONE row, it is that of the payload that had the effect. In an
+ * external handler's claim, it is that of the first payload whose call may have had one.
  *
  * `business_key_hash` lets `relmq trace --key` find finished messages. It is written with the claim. */
 #ifndef RELMQ_CONSUMER_INBOX_HASHES_H

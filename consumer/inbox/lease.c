@@ -68,12 +68,13 @@ static void build_insert(relmq__claimer *c, relmq_delivery *const *sorted, size_
 	relmq__buf_reset(b);
 	relmq__buf_addf(b,
 	    "INSERT INTO message_inbox"
-	    " (consumer, msg_id, business_key_hash%s, state, processed_at, attempts, epoch, lease_owner, lease_until)"
-	    " VALUES ",
+	    " (consumer, msg_id, payload_hash, business_key_hash%s, state, processed_at, attempts, epoch, lease_owner,"
+	    " lease_until) VALUES ",
 	    has_steps ? ", step_hash, once_per_hash" : "");
 
 	for (size_t i = 0; i < n; i++) {
 		relmq__inbox_add_row(b, i, relmq__inbox_key_of(sorted[i]));
+		relmq__hash_add_value(b, sorted[i]->inbox.payload_hash);
 		relmq__hash_add_value(b, sorted[i]->inbox.key_hash);
 		if (has_steps) {
 			relmq__hash_add_value(b, relmq__once_step_hash(sorted[i]));
@@ -123,6 +124,12 @@ static void build_take(relmq__claimer *c, relmq_delivery *const *sorted, size_t 
 	build_insert(c, sorted, n);
 	relmq__buf_adds(b, " ON DUPLICATE KEY UPDATE");
 	add_end_of_dead_leases(c, sorted, n);
+
+	/* The row keeps the hash of a payload whose calls may have had an effect. */
+	relmq__sql_addf(b,
+	    " payload_hash = CASE WHEN %s AND (payload_hash IS NULL OR epoch <= IFNULL(untouched_epoch, 0))"
+	    " THEN VALUES(payload_hash) ELSE payload_hash END,",
+	    is_free);
 
 	relmq__sql_addf(b, " attempts = CASE WHEN NOT %s THEN attempts", is_free);
 	if (sorted[0]->may_crash)
@@ -347,9 +354,10 @@ static relmq_code change(
 		relmq__list_bytes(b, id.bytes, id.len);
 		relmq__list_number(b, ds[i]->inbox.epoch);
 		relmq__list_bytes(b, &hash, sizeof(hash));
+		relmq__list_number(b, ds[i]->inbox.is_untouched);
 	}
 
-	relmq__list_end(b, "id VARCHAR(510), epoch BIGINT UNSIGNED, hash VARCHAR(16)",
+	relmq__list_end(b, "id VARCHAR(510), epoch BIGINT UNSIGNED, hash VARCHAR(16), untouched INT",
 	    " STRAIGHT_JOIN message_inbox i FORCE INDEX (PRIMARY) ON i.consumer = ");
 	relmq__sql_bytes(b, ds[0]->consumer, strlen(ds[0]->consumer));
 	relmq__sql_addf(b,
@@ -423,7 +431,9 @@ relmq_code relmq__claim_note_untouched(relmq__claimer *c, relmq_delivery *const 
 relmq_code relmq__claim_release(relmq__claimer *c, relmq_delivery *const *ds, size_t n, bool *all, relmq__error *err)
 {
 	uint64_t released = 0;
-	relmq_code code = change(c, ds, n, "i.lease_until = NULL, i.lease_owner = ''", &released, err);
+	relmq_code code = change(c, ds, n,
+	    "i.lease_until = NULL, i.lease_owner = '', i.untouched_epoch = IF(j.untouched, i.epoch, i.untouched_epoch)",
+	    &released, err);
 	*all = released == n;
 	return code;
 }

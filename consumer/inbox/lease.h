@@ -56,8 +56,8 @@ void relmq__claimer_free(relmq__claimer *c);
  *  idempotency key. */
 [[nodiscard]] relmq_code relmq__claim_note_untouched(
     relmq__claimer *c, relmq_delivery *const *ds, size_t n, relmq__error *err);
-/** Releases unfinished claims, so that any worker may take them at once. *all is false if some were released or taken
- *  over. */
+/** Releases unfinished claims, so that any worker may take them at once, and records `inbox.is_untouched`. *all is
+ *  false if some were released or taken over. */
 [[nodiscard]] relmq_code relmq__claim_release(
     relmq__claimer *c, relmq_delivery *const *ds, size_t n, bool *all, relmq__error *err);
 

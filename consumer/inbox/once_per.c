@@ -217,7 +217,7 @@ relmq_code relmq__once_preview_claim(relmq__db *db, relmq__buf *sql, relmq_deliv
 }
 
 /* Each claim raises the epoch by one, also in a consumer without once_per. */
-static bool may_have_had_effect(const relmq_delivery *d)
+bool relmq__once_may_have_had_effect(const relmq_delivery *d)
 {
 	return d->inbox.epoch > d->inbox.untouched_epoch + 1;
 }
@@ -226,7 +226,12 @@ static bool may_have_had_effect(const relmq_delivery *d)
 static bool has_other_step(const relmq_delivery *d)
 {
 	bool has_same_source = d->inbox.once_per_hash == d->once.once_per_hash;
-	return may_have_had_effect(d) && has_same_source && d->inbox.step_hash != relmq__once_step_hash(d);
+	return relmq__once_may_have_had_effect(d) && has_same_source && d->inbox.step_hash != relmq__once_step_hash(d);
+}
+
+bool relmq__once_continues_calls(const relmq_delivery *d)
+{
+	return relmq__once_may_have_had_effect(d) && !(relmq__delivery_has_step(d) && has_other_step(d));
 }
 
 bool relmq__once_choose_key(relmq_delivery *d)
@@ -236,7 +241,7 @@ bool relmq__once_choose_key(relmq_delivery *d)
 
 	/* A message that may have had its effect keeps its key, or that effect could repeat. */
 	bool has_changed = has_other_step(d);
-	d->once.keeps_key = may_have_had_effect(d) && !has_changed;
+	d->once.keeps_key = relmq__once_continues_calls(d);
 	amqp_bytes_t key = d->once.keeps_key ? amqp_empty_bytes : relmq__once_earlier_key(d);
 
 	/* A message that was changed for another entity leaves its key to the next message of the former one. */

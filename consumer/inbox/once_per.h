@@ -41,6 +41,10 @@ amqp_bytes_t relmq__once_earlier_key(const relmq_delivery *d);
 /** Sets `inbox` as a claim of the id would, but writes and locks nothing. */
 [[nodiscard]] relmq_code relmq__once_preview_claim(
     relmq__db *db, relmq__buf *sql, relmq_delivery *d, relmq__error *err);
+/** Once the id is claimed: whether a call under an earlier claim may have had an effect. Needs no once_per. */
+bool relmq__once_may_have_had_effect(const relmq_delivery *d);
+/** The same, and the next call would have that call's idempotency key. */
+bool relmq__once_continues_calls(const relmq_delivery *d);
 /** For an external handler, once the id is claimed: sets inbox.idempotency_key, mostly to the key of the step's earlier
  *  calls. True: the key or the step has changed, which relmq__once_build_key() must store. */
 bool relmq__once_choose_key(relmq_delivery *d);

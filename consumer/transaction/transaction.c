@@ -546,6 +546,10 @@ static relmq_code claim_and_run(relmq__transaction *t, relmq_delivery *d, relmq_
 		relmq__conflict_judge_id(d);
 		return relmq__db_give_up(t->db, RELMQ_OK);
 	}
+	if (t->past.served && relmq__conflict_differs_from_call(d)) {
+		relmq__conflict_reject_for_call(d);
+		return relmq__db_give_up(t->db, RELMQ_OK);
+	}
 	if (state == RELMQ__INBOX_EXTERNAL) {
 		d->not_before_ms = relmq__now_ms() + LEASE_CHECK_MS;
 		return relmq__db_give_up(t->db, RELMQ_OK);

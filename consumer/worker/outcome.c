@@ -219,16 +219,34 @@ static relmq_code give_up(relmq__outcomes *o, relmq_delivery *d, relmq__error *e
 	return q->without_broker && !relmq__state_is_final(d->state) ? park(o, d, err) : RELMQ_OK;
 }
 
+/* Marks a conflict. One that gets a new id here is a duplicate if a forced copy of it is done under that id. */
+static relmq_code mark_conflict(relmq__outcomes *o, relmq_delivery *d, relmq__error *err)
+{
+	bool gets_new_id = d->conflict.kind == RELMQ__CONFLICT_OF_ID;
+
+	/* The failures that are recorded under the old id are over. */
+	if (gets_new_id && !d->conflict.is_marked && d->attempt > 1)
+		relmq__failure_list_add(&o->recovered, amqp_cstring_bytes(d->queue), relmq__delivery_id_bytes(d));
+	if (!relmq__conflict_mark_delivery(d))
+		return relmq__fail_nomem(err);
+	if (!gets_new_id)
+		return RELMQ_OK;
+
+	relmq__inbox_state state;
+	relmq_code code = relmq__inbox_known(o->deferred.db, &o->deferred.sql, &d, 1, &state, err);
+	if (code == RELMQ_OK && state == RELMQ__INBOX_DONE)
+		relmq__delivery_move(d, RELMQ__DELIVERY_DUPLICATE);
+	return code;
+}
+
 static relmq_code note_failure(relmq__outcomes *o, relmq_delivery *d, relmq__error *err)
 {
 	relmq__work_queue *q = &o->queues[d->queue_index];
 	RELMQ_FAIL_POINT("consumer.refused");
 
-	/* The id that a conflict leaves is done, so the failures that are recorded under that id are over. */
-	if (d->conflict.kind == RELMQ__CONFLICT_OF_ID && !d->conflict.is_marked && d->attempt > 1)
-		relmq__failure_list_add(&o->recovered, amqp_cstring_bytes(d->queue), relmq__delivery_id_bytes(d));
-	if (!relmq__conflict_mark_delivery(d))
-		return relmq__fail_nomem(err);
+	relmq_code code = mark_conflict(o, d, err);
+	if (code != RELMQ_OK || d->state == RELMQ__DELIVERY_DUPLICATE)
+		return code;
 
 	d->worker.delay_ms = relmq__work_queue_delay_ms(q, d);
 	bool retries = d->worker.delay_ms > 0;
@@ -239,7 +257,7 @@ static relmq_code note_failure(relmq__outcomes *o, relmq_delivery *d, relmq__err
 		d->row.key_batch->broken = true;
 
 	if (retries) {
-		relmq_code code = await_retry(o, d, err);
+		code = await_retry(o, d, err);
 		if (code != RELMQ_OK || d->state != RELMQ__DELIVERY_REJECT)
 			return code;
 	}

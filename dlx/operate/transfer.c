@@ -66,7 +66,7 @@ static relmq_code find_effect(relmq__transfer *t, relmq__msg *m, int64_t *found,
 	    (unsigned long long) hash, OTHER_PAYLOAD, SAME_PAYLOAD, t->inbox, RELMQ__BYTES(id), name, claim);
 
 	*found = answer == SAME_PAYLOAD;
-	if (code == RELMQ_OK && answer == OTHER_PAYLOAD && !relmq__conflict_mark_reused_id(m, hash))
+	if (code == RELMQ_OK && answer == OTHER_PAYLOAD && !relmq__conflict_mark_reused_id(m, hash, hash))
 		return relmq__fail_nomem(err);
 	return code;
 }

@@ -2,10 +2,10 @@
 #include "records/message/conflict.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/hash.h"
-#include "base/minmax.h"
 #include "base/utf8.h"
 #include "mq/fields.h"
 
@@ -23,16 +23,27 @@ bool relmq__conflict_mark(relmq__msg *m, amqp_bytes_t first, uint64_t hash)
 	return relmq__msg_edit_headers(m, names, 3, added, 2);
 }
 
-/* The hash covers the id too, because a long id is cut. */
-bool relmq__conflict_mark_reused_id(relmq__msg *m, uint64_t payload_hash)
+/* Cuts `name` so that the result fits a message id or a step. Empty: out of memory. */
+static amqp_bytes_t with_suffix(relmq__msg *m, amqp_bytes_t name, uint64_t hash)
+{
+	char text[NAME_MAX_BYTES + 1];
+	size_t len = relmq__utf8_cut(name.bytes, name.len, NAME_MAX_BYTES - strlen("/conflict-") - HASH_DIGITS);
+
+	memcpy(text, name.bytes, len);
+	len += (size_t) snprintf(text + len, sizeof(text) - len, "/conflict-%016llx", (unsigned long long) hash);
+
+	amqp_bytes_t copy = relmq__msg_bytes(m, text, len);
+	return copy.bytes != NULL ? copy : amqp_empty_bytes;
+}
+
+/* The suffix depends on the id too, because a long id is cut. */
+bool relmq__conflict_mark_reused_id(relmq__msg *m, uint64_t payload_hash, uint64_t hash)
 {
 	amqp_bytes_t id = m->props.message_id;
-	if (!relmq__conflict_mark(m, id, payload_hash ^ relmq__payload_hash(id.bytes, id.len)))
+	amqp_bytes_t own_id = with_suffix(m, id, payload_hash ^ relmq__payload_hash(id.bytes, id.len));
+	if (own_id.len == 0 || !relmq__conflict_mark(m, id, hash))
 		return false;
 
-	amqp_bytes_t own_id = relmq__conflict_name(m, id);
-	if (own_id.len == 0)
-		return false;
 	m->props.message_id = own_id;
 	return true;
 }
@@ -55,19 +66,8 @@ bool relmq__conflict_force(relmq__msg *m)
 	return relmq__msg_edit_headers(m, NULL, 0, &forced, 1);
 }
 
-amqp_bytes_t relmq__conflict_name(relmq__msg *m, amqp_bytes_t name)
+amqp_bytes_t relmq__conflict_step(relmq__msg *m, amqp_bytes_t step)
 {
-	static const char joint[] = "/conflict-";
-	char text[NAME_MAX_BYTES];
-	amqp_bytes_t hash = relmq__msg_header_bytes(m, RELMQ__CONFLICT_H_HASH);
-	size_t hash_len = relmq__min(hash.len, (size_t) HASH_DIGITS), joint_len = sizeof(joint) - 1;
-	size_t len = relmq__utf8_cut(name.bytes, name.len, sizeof(text) - joint_len - HASH_DIGITS);
-
-	memcpy(text, name.bytes, len);
-	memcpy(text + len, joint, joint_len);
-	if (hash_len > 0) /* a person may have removed the header */
-		memcpy(text + len + joint_len, hash.bytes, hash_len);
-
-	amqp_bytes_t copy = relmq__msg_bytes(m, text, len + joint_len + hash_len);
-	return copy.bytes != NULL ? copy : amqp_empty_bytes;
+	const char *digits = relmq__msg_header_text(m, RELMQ__CONFLICT_H_HASH);
+	return with_suffix(m, step, digits != NULL ? strtoull(digits, NULL, 16) : 0); /* a person may have removed it */
 }

@@ -14,11 +14,12 @@
 #define RELMQ__CONFLICT_H_HASH   "x-relmq-conflict-hash"
 #define RELMQ__CONFLICT_H_FORCED "x-relmq-forced"
 
-/** Marks `m` as a conflict with the message `first`, and takes back an earlier force. False: out of memory. */
+/** Marks `m` as a conflict with the message `first`, and takes back an earlier force. `hash` is that of the compared
+ *  values, or of the payload. False: out of memory. */
 bool relmq__conflict_mark(relmq__msg *m, amqp_bytes_t first, uint64_t hash);
 /** Marks a message whose id another payload has used, and gives it an id of its own: ID/conflict-HASH. So one id still
  *  names one message in all tables, and each copy of the conflict gets the same id. False: out of memory. */
-bool relmq__conflict_mark_reused_id(relmq__msg *m, uint64_t payload_hash);
+bool relmq__conflict_mark_reused_id(relmq__msg *m, uint64_t payload_hash, uint64_t hash);
 
 /** Whether `m` is marked, and not forced. */
 bool relmq__conflict_stays_parked(const relmq__msg *m);
@@ -27,9 +28,8 @@ bool relmq__conflict_is_forced(const relmq__msg *m);
 /** Lets a message run for which relmq__conflict_stays_parked() holds. False: out of memory. */
 bool relmq__conflict_force(relmq__msg *m);
 
-/** `name` followed by "/conflict-" and the hash of the marked message `m`, in its pool. `name` is cut so that the
- *  result has at most 255 bytes. Empty: out of memory. */
-amqp_bytes_t relmq__conflict_name(relmq__msg *m, amqp_bytes_t name);
+/** The step of its own for a marked message: STEP/conflict-HASH, in its pool. Empty: out of memory. */
+amqp_bytes_t relmq__conflict_step(relmq__msg *m, amqp_bytes_t step);
 
 /* relmq__conflict_stays_parked() as a SQL condition, for the JSON text in message_parked.headers. */
 #define RELMQ__SQL_CONFLICT_STAYS_PARKED                                                                  \

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <zlib.h>
 
 #include "base/error.h"
 #include "base/failpoint.h"
@@ -199,7 +198,7 @@ static relmq_code lock_same_ids(batch *b, MYSQL_RES **found, relmq__error *err)
 	relmq__appender *a = b->a;
 	relmq__buf_reset(&a->table.sql);
 	relmq__list_begin(&a->table.sql,
-	    "SELECT e.i, d.position, CRC32(d.payload) FROM (SELECT DISTINCT j.i, (SELECT l.position"
+	    "SELECT e.i, d.position, " RELMQ__PAYLOAD_HASH_SQL " FROM (SELECT DISTINCT j.i, (SELECT l.position"
 	    " FROM message_deferred l FORCE INDEX (msg_id) WHERE l.consumer = UNHEX(j.c) AND l.msg_id = UNHEX(j.m))"
 	    " AS p FROM");
 
@@ -230,7 +229,7 @@ static relmq_code join_copies(batch *b, relmq__error *err)
 
 	for (MYSQL_ROW same; (same = mysql_fetch_row(found)) != NULL;) {
 		row *r = &b->rows[strtoul(same[0], NULL, 10) % b->count];
-		r->joined = strtoul(same[2], NULL, 10) == crc32_z(0, r->msg->body.bytes, r->msg->body.len);
+		r->joined = strtoull(same[2], NULL, 10) == relmq__payload_hash(r->msg->body.bytes, r->msg->body.len);
 		if (r->joined)
 			relmq__deferred_table_list_copy(&copies, strtoull(same[1], NULL, 10), r->msg);
 	}

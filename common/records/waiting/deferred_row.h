@@ -60,7 +60,7 @@
 #define RELMQ__SQL_IN_OWN_LIST                                                                           \
 	"(f.business_key IN (f.msg_id, CONCAT(LEFT(f.msg_id, 254), '" RELMQ__DEFERRED_OWN_LIST "')) AND" \
 	" NOT " RELMQ__SQL_HAS_HEADER("f.headers", "'x-relmq-key'", "f.business_key") ")"
-/* The format of the suffix of msg_id, if the id has a row with another payload. Takes this payload's CRC-32. */
-#define RELMQ__DEFERRED_OTHER_PAYLOAD "#%08lx"
+/* The format of the suffix of msg_id, if the id has a row with another payload. Takes this payload's hash. */
+#define RELMQ__DEFERRED_OTHER_PAYLOAD "#%016llx"
 
 #endif

@@ -4,8 +4,8 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <zlib.h>
 
+#include "base/hash.h"
 #include "base/minmax.h"
 #include "db/literal.h"
 #include "db/times.h"
@@ -66,10 +66,10 @@ static void begin_values(relmq__deferred_table *t, const relmq__deferred_row *ro
 }
 
 /* Appends the msg_id of the row for the case that its id has a row with another payload. */
-static void add_other_id(relmq__buf *sql, const relmq__deferred_row *row, unsigned long crc)
+static void add_other_id(relmq__buf *sql, const relmq__deferred_row *row, unsigned long long hash)
 {
-	char suffix[16];
-	size_t suffix_len = (size_t) snprintf(suffix, sizeof(suffix), RELMQ__DEFERRED_OTHER_PAYLOAD, crc);
+	char suffix[32];
+	size_t suffix_len = (size_t) snprintf(suffix, sizeof(suffix), RELMQ__DEFERRED_OTHER_PAYLOAD, hash);
 	int kept = (int) relmq__min(row->id.len, RELMQ__DEFERRED_NAME_BYTES - suffix_len);
 	relmq__sql_addf(sql, "CONCAT(%.*s:bytes, %s:bytes)", kept, (const char *) row->id.bytes, suffix);
 }
@@ -78,7 +78,7 @@ void relmq__deferred_table_add(relmq__deferred_table *t, const relmq__deferred_r
 {
 	begin_values(t, row);
 	if (row->is_other_payload)
-		add_other_id(&t->sql, row, crc32_z(0, row->body.bytes, row->body.len));
+		add_other_id(&t->sql, row, relmq__payload_hash(row->body.bytes, row->body.len));
 	else
 		relmq__sql_bytes(&t->sql, row->id.bytes, row->id.len);
 	relmq__buf_adds(&t->sql, ")");
@@ -107,19 +107,19 @@ void relmq__deferred_table_add_or_join(
 {
 	relmq__buf *sql = &t->sql;
 	const char *id = row->id.bytes;
-	unsigned long crc = crc32_z(0, row->body.bytes, row->body.len);
+	unsigned long long hash = relmq__payload_hash(row->body.bytes, row->body.len);
 
 	relmq__buf_reset(sql);
 	relmq__sql_addf(sql,
-	    "SET @relmq_other = (SELECT CRC32(payload) <> %lu FROM message_deferred WHERE consumer = %s:bytes"
-	    " AND msg_id = %.*s:bytes)",
-	    crc, row->consumer, (int) row->id.len, id);
+	    "SET @relmq_other = (SELECT CAST(" RELMQ__PAYLOAD_HASH_SQL " AS UNSIGNED) <> %llu FROM message_deferred"
+	    " WHERE consumer = %s:bytes AND msg_id = %.*s:bytes)",
+	    hash, row->consumer, (int) row->id.len, id);
 	(void) relmq__multi_query_add(multi, sql, RELMQ__MULTI_PLAIN);
 
 	relmq__buf_reset(sql);
 	begin_values(t, row);
 	relmq__buf_adds(sql, "IF(@relmq_other, ");
-	add_other_id(sql, row, crc);
+	add_other_id(sql, row, hash);
 	relmq__sql_addf(sql, ", %.*s:bytes))" COUNT_COPY, (int) row->id.len, id);
 	relmq__buf_addf(sql, NOTE_COPY("%lld"), created_us(msg));
 	(void) relmq__multi_query_add(multi, sql, RELMQ__MULTI_PLAIN);

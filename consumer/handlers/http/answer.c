@@ -49,11 +49,13 @@ static bool is_good(const relmq__http_answer *a)
 	return a->status >= 200 && a->status <= 299;
 }
 
+/* application/json, or a type with the suffix +json. */
 static bool is_json(const char *type)
 {
-	static const char json[] = "application/json";
-	size_t len = sizeof(json) - 1;
-	return strncasecmp(type, json, len) == 0 && strchr(";, \t", type[len]) != NULL; /* or the final NUL */
+	size_t len = strcspn(type, ";, \t"), suffix = strlen("+json");
+	if (len == strlen("application/json") && strncasecmp(type, "application/json", len) == 0)
+		return true;
+	return len > suffix && strncasecmp(type + len - suffix, "+json", suffix) == 0;
 }
 
 /* A new status line replaces any interim answer (1xx). */
@@ -123,14 +125,15 @@ bool relmq__http_answer_body(relmq__http_answer *a, const char *bytes, size_t n)
 	size_t read_max = DRAIN_MAX;
 	if (!is_good(a)) {
 		relmq__buf_add(&a->body, bytes, relmq__min(n, RELMQ__REASON_MAX - a->body.len));
-	} else if (a->json && is_compressed(a)) {
+	} else if (is_compressed(a)) {
 		relmq__buf_add(&a->body, bytes, n);
 		read_max = RELMQ__DECOMPRESSED_MAX;
-	} else if (a->json) {
+	} else {
 		relmq__json_stream_read(&a->members, bytes, n);
-		read_max = relmq__json_stream_is_open(&a->members) ? JSON_MAX : REST_MAX;
-	} else if (!is_compressed(a)) { /* see read_other_type() */
-		relmq__json_stream_read(&a->members, bytes, n);
+		if (relmq__json_stream_is_open(&a->members))
+			read_max = JSON_MAX;
+		else if (a->json)
+			read_max = REST_MAX;
 	}
 
 	a->body_bytes += n;
@@ -138,7 +141,7 @@ bool relmq__http_answer_body(relmq__http_answer *a, const char *bytes, size_t n)
 	return !a->enough;
 }
 
-/* The members of a 2xx answer in JSON. Those of a compressed one are read now, into `room`, which the caller frees.
+/* The members of a 2xx answer. Those of a compressed one are read now, into `room`, which the caller frees.
  * Sets *wrong to NULL, or to what is wrong with the body. */
 static const relmq__json_stream *members_of(const relmq__http_answer *a, relmq__json_stream *room, const char **wrong)
 {
@@ -286,23 +289,6 @@ static relmq_code take_members(relmq_delivery *d, const relmq__json_stream *body
 	return code;
 }
 
-static void read_json(relmq_delivery *d, const relmq__http_answer *a)
-{
-	relmq__error err;
-	relmq__json_stream room;
-	const char *wrong;
-	const relmq__json_stream *body = members_of(a, &room, &wrong);
-
-	/* The server has done its work, but the messages to emit may be incomplete. Repeating the request is better than
-	 * losing them. */
-	if (take_members(d, body, wrong, &err) != RELMQ_OK) {
-		relmq__delivery_answer(d, RELMQ_RETRY);
-		relmq_delivery_reason(d, "HTTP %d, but its JSON %s", a->status, err.text);
-	}
-
-	relmq__json_stream_free(&room);
-}
-
 /* Whether the member is there, and is neither null nor an empty list. */
 static bool says_something(const relmq__json_picked *m)
 {
@@ -318,20 +304,31 @@ static bool says_something(const relmq__json_picked *m)
 
 /* Many frameworks send JSON as text/plain or text/html unless they are told otherwise. Such a body is not obeyed. But
  * if it begins as an object with one of relmq's members, the service has meant more than "done". */
-static void read_other_type(relmq_delivery *d, const relmq__http_answer *a)
+static relmq_code check_other_type(const relmq_delivery *d, const relmq__json_stream *body, relmq__error *err)
+{
+	bool has_reply = d->saga.role == RELMQ__ROLE_COMMAND && says_something(&body->members[REPLY]);
+	if (has_reply || says_something(&body->members[EMIT]))
+		return relmq__fail(
+		    err, RELMQ_EINVAL, 0, "has an emit or a reply, which needs Content-Type: application/json");
+	return check_verdict(body, err);
+}
+
+static void read_body(relmq_delivery *d, const relmq__http_answer *a)
 {
 	relmq__error err;
-	const relmq__json_picked *members = a->members.members;
-	bool has_reply = d->saga.role == RELMQ__ROLE_COMMAND && says_something(&members[REPLY]);
+	relmq__json_stream room;
+	const char *wrong;
+	const relmq__json_stream *body = members_of(a, &room, &wrong);
 
-	if (check_verdict(&a->members, &err) != RELMQ_OK)
+	/* The server may have done its work, but the messages to emit may be incomplete. Repeating the request is better
+	 * than losing them. */
+	relmq_code code = a->json ? take_members(d, body, wrong, &err) : check_other_type(d, body, &err);
+	if (code != RELMQ_OK) {
+		relmq__delivery_answer(d, RELMQ_RETRY);
 		relmq_delivery_reason(d, "HTTP %d, but its JSON %s", a->status, err.text);
-	else if (has_reply || says_something(&members[EMIT]))
-		relmq_delivery_reason(
-		    d, "HTTP %d, but an answer with emit or reply needs Content-Type: application/json", a->status);
-	else
-		return;
-	relmq__delivery_answer(d, RELMQ_RETRY);
+	}
+
+	relmq__json_stream_free(&room);
 }
 
 /* Every request has an Idempotency-Key, so 409 says that an earlier request with this key is still running.
@@ -348,10 +345,7 @@ void relmq__http_answer_apply(const relmq__http_answer *a, relmq_delivery *d)
 	int status = d->traced.http_status = a->status;
 	if (is_good(a)) {
 		relmq__delivery_answer(d, RELMQ_DONE);
-		if (a->json)
-			read_json(d, a);
-		else
-			read_other_type(d, a);
+		read_body(d, a);
 	} else if (is_final_refusal(status)) {
 		say(d, RELMQ_REJECT, a);
 	} else {

@@ -25,10 +25,10 @@ typedef struct relmq__http_answer {
 	int64_t retry_after_ms; /* relative to now; 0: no Retry-After */
 	char location[RELMQ__HTTP_LOCATION_SIZE];
 	size_t header_bytes, body_bytes; /* received so far */
-	relmq__buf body;            /* a 2xx answer in JSON that is compressed, or the beginning of a failure's body */
-	relmq__json_stream members; /* of a 2xx answer that is not compressed */
-	bool enough;                /* reading stopped within the body, because the rest is not needed or too long */
-	bool too_much;              /* reading stopped at the headers' limit */
+	relmq__buf body;                 /* a 2xx answer that is compressed, or the beginning of a failure's body */
+	relmq__json_stream members;      /* of a 2xx answer that is not compressed */
+	bool enough;   /* reading stopped within the body, because the rest is not needed or too long */
+	bool too_much; /* reading stopped at the headers' limit */
 } relmq__http_answer;
 
 /** Prepares for the next answer and keeps the memory. */

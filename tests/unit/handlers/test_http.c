@@ -382,6 +382,8 @@ static const emit_case emits[] = {
 	{ "text/plain", "{\"emit\":[{\"routing_key\":\"mail\"}]}", RELMQ_RETRY, false,
 	    "needs Content-Type: application/json" },
 	{ "text/plain", "{\"emit\":[],\"reply\":\"to no saga\",\"verdict\":\"done\"}", RELMQ_DONE, false, "" },
+	{ "application/vnd.api+json", "{\"a\":1 \"emit\":[{\"routing_key\":\"m\"}]}", RELMQ_RETRY, false, "a comma" },
+	{ "application/hal+json; v=1", "{\"emit\":[{\"routing_key\":\"m\"}]}", RELMQ_DONE, true, "" },
 	{ "text/plain", "{status=ok}", RELMQ_DONE, false, "" },
 	{ "text/html", "{\"verdict\":\"retry\"}", RELMQ_RETRY, false, "another verdict" },
 	{ "application/problem+json", "{\"verdict\":\"reject\"}", RELMQ_RETRY, false, "another verdict" },
@@ -465,9 +467,9 @@ Test(http, another_compression_is_refused_with_its_cause)
 	relmq__delivery_free(d);
 }
 
-static void expect_json(const char *header, const void *body, size_t len, const char *reason)
+static void expect_typed(const char *type, const char *header, const void *body, size_t len, const char *reason)
 {
-	const char *lines[] = { OK, JSON, header, "\r\n" };
+	const char *lines[] = { OK, type, header, "\r\n" };
 	relmq__http_answer a = { 0 };
 	relmq_delivery *d = message("id", "x", 1);
 	for (size_t i = 0; i < 4; i++)
@@ -482,6 +484,11 @@ static void expect_json(const char *header, const void *body, size_t len, const 
 	relmq__delivery_free(d);
 }
 
+static void expect_json(const char *header, const void *body, size_t len, const char *reason)
+{
+	expect_typed(JSON, header, body, len, reason);
+}
+
 Test(http, emit_is_found_in_a_long_or_packed_body)
 {
 	static Bytef packed[MIB / 16];
@@ -494,6 +501,9 @@ Test(http, emit_is_found_in_a_long_or_packed_body)
 	expect_json("A: b\r\n", "{\"emit\":[{\"routing_key\":\"m\"}]}", 31, ""); /* with its NUL */
 	expect_json("A: b\r\n", packed, len, "send Content-Encoding");
 	expect_json("Content-Encoding: deflate\r\n", packed, len, "");
+	expect_typed(
+	    "Content-Type: text/plain\r\n", "Content-Encoding: deflate\r\n", packed, len, "needs Content-Type");
+	expect_typed("Content-Type: text/plain\r\n", "A: b\r\n", body.data, body.len, "needs Content-Type");
 	expect_json("Content-Encoding: br\r\n", packed, len, "cannot be decompressed");
 	expect_json("Content-Encoding: gzip\r\n", "\x1f no", 4, "is damaged");
 	relmq__buf_reset(&body);

@@ -8,6 +8,13 @@ static void redelivery_cases(void)
 	YES_IF((consumer_ended(MINUTE)), "m-1");
 	YES_IF((r->overtaken.at_ms = AGO_MS(-MINUTE)), ": 0s ago");
 	NO_IF(r->overtaken.at_ms = AGO_MS(HOUR));
+
+	/* An id comes from a user, and reaches a terminal and a shell. */
+	YES_IF((TEXT(r->overtaken.msg_id, "-x")), "-x", .command = "relmq trace -- -x");
+	YES_IF((TEXT(r->overtaken.msg_id, "a; b")), "a; b", .command = "relmq trace 'a; b'");
+	YES_IF((TEXT(r->overtaken.msg_id, "a\n\t\033\377b")), "a  ??b",
+	    .command = "relmq trace $'a\\x0a\\x09\\x1b\\xffb'");
+
 	NO_IF(s->consumers.process_count = 0);
 	NOT_KNOWN_IF(IS_READ_ONLY, read_only());
 }

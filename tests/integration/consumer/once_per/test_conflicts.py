@@ -64,11 +64,18 @@ class AnyHandler:
         self.until_done(3)
         self.assertEqual((self.number(COUNT), self.parked()), (3, {}))
 
-        self.write(refund("a", 5))  # a late copy of the conflict has no second effect, even if it is forced
-        self.until(lambda: list(self.parked()), [own_id])
-        self.replay("--force")
+        self.write(refund("a", 5))  # a late copy of the conflict
         self.until(lambda: self.counted("duplicates"), 2)
-        self.assertEqual(self.number(COUNT), 3)
+        self.assertEqual((self.number(COUNT), self.parked()), (3, {}))
+
+    def test_the_same_conflict_by_its_id_and_by_its_step_takes_effect_once(self):
+        self.begin()
+        self.run_each(refund("a", 10), refund("b", 5))
+        self.write(refund("a", 5))
+        self.until_parked(2)
+        self.replay("--force")
+        self.until_done(3)
+        self.assertEqual(self.number(COUNT), 2)
 
     def test_a_backlog_of_cancellations_under_the_ids_of_their_orders(self):
         self.use(once_per=None)
@@ -113,6 +120,28 @@ class External(AnyHandler):
         self.replay("--force", "b")
         self.until_sql(COUNT, 2)
         self.assertEqual(self.sql(CALLS), "a as a,b as b")
+
+    def test_nor_under_the_id_of_such_a_call(self):
+        for once_per, name in (None, "a"), ("payload.order", "b"):
+            consumer = self.begin(once_per=once_per)
+            self.run_each(refund(name, 10, gate="fails after commit"))
+            self.write(refund(name, 5))
+            [own_id] = set(self.until_parked(2)) - {name}
+            self.assertIn("another payload, and may have taken effect", self.parked()[own_id])
+
+            self.sql("DELETE FROM calls")
+            self.replay("--force", own_id)
+            self.until_sql(CALLS, f"{own_id} as {own_id}")
+            self.call("relmq", "parked", "drop", "--queue", "orders", "--yes", "1", name)
+            self.stop(consumer)
+        self.assertEqual(self.number(COUNT), 4)
+
+    def test_a_corrected_payload_runs_under_the_id_of_a_rejected_one(self):
+        self.begin(once_per=None)
+        self.run_each(refund("a", 10, gate="rejects"))
+        self.write(refund("a", 5))
+        self.until_done(1)
+        self.assertEqual((self.number(COUNT), list(self.parked())), (1, ["a"]))
 
     def test_a_corrected_message_runs_after_a_rejection(self):
         self.begin()
@@ -238,6 +267,12 @@ class Keys(NoBroker, Conflicts):
         self.run_each(message("c", 42, refund=2))
         self.assertEqual((self.number(COUNT), self.sql(DROPPED)), (2, "c<b"))
 
+    def test_payloads_with_the_same_crc_get_a_row_each(self):
+        self.use(once_per=None)
+        for word in "first", "plumless", "buckeroo":
+            self.write(message("a", 42, word=word))
+        self.assertEqual(self.number("SELECT COUNT(*) FROM message_deferred"), 3)
+
     def test_a_file_that_cannot_work_is_refused(self):
         for keys, text in (({"once_per": []}, "the parts must be strings"),
                            ({"once_per": ["payload.a", ""]}, "once_per must be business_key"),
@@ -275,8 +310,8 @@ class OtherWaysBack(Conflicts):
         taken = manage("POST", f"queues/{self.name}/orders.parked/get",
                        {"count": 2, "ackmode": "ack_requeue_false", "encoding": "auto"})
         for m in taken:
-            manage("POST", f"exchanges/{self.name}/amq.default/publish",
-                   {name: m[name] for name in ("properties", "payload", "payload_encoding")} | {"routing_key": "orders"})
+            kept = {name: m[name] for name in ("properties", "payload", "payload_encoding")}
+            manage("POST", f"exchanges/{self.name}/amq.default/publish", kept | {"routing_key": "orders"})
         self.until_parked_again(before)
 
     def test_a_retired_queue_hands_a_reused_id_over_as_a_conflict(self):

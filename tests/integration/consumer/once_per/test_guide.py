@@ -74,8 +74,24 @@ class InSql(Guide):
 
         self.use(COUPONS | {"once_per": "payload.order_id, payload.order"})
         self.sql(*blocks(PAGE, "Add or remove the key"))
-        self.run_all(("b", "placed", "42"))
+        self.run_all(("b", "placed", "42"), status=4)  # a conflict, because the row knows the first payload
         self.assertEqual(self.sql("SELECT * FROM coupons"), "42")  # effects
+
+    def test_conflicts_and_compare(self):
+        self.sql("CREATE TABLE refunds (tenant VARCHAR(9), order_id INT, amount INT)")
+        self.use(json.loads(*blocks(PAGE, "Compare only some values")))
+        for n, amount in enumerate([10, 5, 10], 1):
+            self.sql("INSERT INTO message_outbox (routing_key, msg_id, business_key, payload)"
+                     " VALUES ('refunds', %s, 'k', %s)", f"refund-{n}",
+                     json.dumps({"tenant": "acme", "order_id": 42, "amount": amount, "at": n}))
+        self.run_all(status=4)
+
+        listing, replay, drop = (shlex.split(line, comments=True) for line in blocks(PAGE, "Conflicts")[0].splitlines())
+        self.assertIn("conflict with message refund-1, which has done", self.call(*listing, "--json"))
+        self.call(*replay)
+        self.assertIn("no parked message has id refund-2", self.call(*drop, status=1))
+        self.run_all()
+        self.assertEqual(self.sql("SELECT amount FROM refunds ORDER BY 1"), "5\n10")  # effects
 
     def test_the_state_machine(self):
         self.use(json.loads(*blocks(PAGE, "A state machine in SQL")))
