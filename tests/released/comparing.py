@@ -14,6 +14,7 @@ OWN_VERSION = r"^0\.(version|additions\.known)$"
 # Members that have an upgrade step instead: a queue's retry tiers in status, and its key `retry`. The manual never
 # showed the last one.
 GONE = r"\bqueues\.\d+\.(tiers(\.\d+\.(queue|ready))?|retry)$|\bbacklog_until_ms$"
+GONE += r"|\breport\.((total|recent)\.ids_reused|(reuse|other_payload)(\.\w+)?)$"
 SLOW_LEADER = "did not answer within 250 ms"  # status on a busy machine: the queue's counts are not known
 
 

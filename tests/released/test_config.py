@@ -10,10 +10,10 @@ from .comparing import leaves
 from .old_and_new import NEW, OLD, OldAndNew
 
 QUICK = "relmq-publisher"  # all programs share the table of keys, and this one starts fastest
-# The values that the upgrade steps name; publisher.indexes is gone altogether.
+# The values that the upgrade steps name; publisher.indexes and alerts.ids_reused are gone altogether.
 GONE = {"defaults": ("0.4", "0.5"), "publisher.indexes": ("all", "needed"), "publisher.keyed_priority": ("warn",),
         "consumer.queues[].on_error": ("outage",), "consumer.queues[].retry": ("ladder",),
-        "dlx.queues[].retry": ("ladder",)}
+        "dlx.queues[].retry": ("ladder",), "alerts.ids_reused": ("0s",)}
 TLS = {"verify": True} | {key: f"{ENV['RELMQ_TLS_DIR']}/{file}" for key, file in
                           (("ca_file", "ca.pem"), ("cert_file", "client.pem"), ("key_file", "client.key"))}
 HANDLERS = [
@@ -88,7 +88,7 @@ def edge_values(description):
 def settings(shown):
     """What the release's --show-config prints, without the key that is gone."""
     config = json.loads(shown)
-    del config["publisher"]["indexes"]
+    del config["publisher"]["indexes"], config["alerts"]["ids_reused"]
     return config
 
 
@@ -109,7 +109,8 @@ class Config(OldAndNew):
         (self.folder / "url").write_text("https://127.0.0.1/\n")
         keys = dict(re.findall(r"^(\S+) .*\n +(.*)", self.output(OLD / "relmq", "--help-config"), re.M))
         self.assertGreater(len(keys), 80)
-        untried = set(keys) - {"defaults", "publisher.indexes", "consumer.queues[].retry", "dlx.queues[].retry"}
+        untried = set(keys) - {"defaults", "publisher.indexes", "consumer.queues[].retry", "dlx.queues[].retry",
+                               "alerts.ids_reused"}
         edges = [with_key(key, value) for key in sorted(untried) for value in edge_values(keys[key])
                  if value not in GONE.get(key, ())]
         for config in WRITTEN + edges:

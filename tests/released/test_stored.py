@@ -38,7 +38,7 @@ class Stored(OldAndNew):
         self.until_sql("SELECT GROUP_CONCAT(status) FROM message_outbox WHERE status <> 1", "2,2")
         self.call(OLD / "relmq", "outbox", "skip", "abandoned")
         self.kill(relay)
-        self.send("work", "done")  # a duplicate
+        self.send("work", "done", '"done"')  # a duplicate
         self.send("work", "pending", key="done")
         self.sql("INSERT INTO message_outbox (routing_key, msg_id, payload, next_retry_at)"
                  " VALUES ('work', 'scheduled', '{}', NOW(6) + INTERVAL 1 SECOND)")

@@ -8,6 +8,7 @@ from tests.rig import ENV, free_port
 from .old_and_new import NEW, OLD, OldAndNew
 from .test_config import GONE, QUEUES, QUICK, TLS, WRITTEN, edge_values, settings
 
+UNTRIED = "defaults", "publisher.indexes", "alerts.ids_reused"
 FILES = "{}={ca_file}&{}={cert_file}&{}={key_file}"
 MYSQL_URLS = [
     *(f"{scheme}://u%40:p%2F@127.0.0.2:1/d" for scheme in ("mysql", "mariadb", "mysql2", "mysql+pymysql")),
@@ -56,7 +57,7 @@ class Variables(OldAndNew):
         keys = re.findall(r"^([\w.]+) = (.*)\n +(.*)", self.output(OLD / "relmq", "--help-config"), re.M)
         self.assertGreater(len(keys), 80)
         for key, default, description in keys:
-            if key not in ("defaults", "publisher.indexes") and not set(variables_of({key: ""})) <= tried:
+            if key not in UNTRIED and not set(variables_of({key: ""})) <= tried:
                 values = (value for value in edge_values(description)
                           if json.dumps(value) != default and value not in GONE.get(key, ()))
                 self.assertTrue(any(self.is_taken_alike(variables_of({key: value})) for value in values), key)

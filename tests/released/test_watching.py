@@ -11,7 +11,8 @@ from .old_and_new import NEW, OLD, OLD_SOURCE, OldAndNew
 CHECK = {"name": "c", "grace": "0s", "expected": {"sql": "SELECT 1"}, "found": {"sql": "SELECT 2"}}
 PATHS = ["/", "/trace?id=a", "/trace?key=a", "/metrics", "/health", "/unknown", "/queue?name=work",
          "/queue?name=unknown", "/style.css", "/live.js"]
-GONE = {'relmq_problem{problem="priority-overtakes",subject=""}', 'relmq_problem{problem="ids-reused",subject="work"}'}
+GONE = {f'relmq_problem{{problem="{name}",subject="{subject}"}}'
+        for name, subject in (("priority-overtakes", ""), ("ids-reused", "work"), ("ids-reused", "s"))}
 SAGA = {"name": "s", "queue": "s", "steps": [{"name": "a", "command": "work", "optional": True}]}
 
 
