@@ -121,7 +121,7 @@ class Run:
         self.assertEqual([n for n in self.column("calls") if n != 4], [1, 1, 2, 2, 2, 3, 3])
 
     def test_once_per(self):
-        self.open_service(once_per="payload.order", rate=5)  # the rate would let another message come between
+        self.open_service(once_per="payload.order", compare=[], rate=5)  # the rate would let another message in between
         for n in range(1, 9):
             self.send(n, f"key {n}", order=n % 2)
 
