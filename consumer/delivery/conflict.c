@@ -48,10 +48,11 @@ void relmq__conflict_judge_id(relmq_delivery *d)
 		relmq__delivery_move(d, RELMQ__DELIVERY_DUPLICATE);
 }
 
-/* A replay is no second message: a person may have corrected its payload. */
+/* A retry or a replay is no second message: a person may have corrected its payload. */
 bool relmq__conflict_differs_from_call(const relmq_delivery *d)
 {
-	return relmq__conflict_reuses_id(d) && relmq__msg_header(d->msg, "x-relmq-replayed") == NULL;
+	bool has_run_before = d->attempt > 1 || relmq__msg_header(d->msg, "x-relmq-replayed") != NULL;
+	return relmq__conflict_reuses_id(d) && !has_run_before;
 }
 
 void relmq__conflict_reject_for_call(relmq_delivery *d)
