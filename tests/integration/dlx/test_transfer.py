@@ -44,7 +44,7 @@ class Transfer(Case):
         self.publish("a", message_id="a")
         for proxy, pattern, action in ((self.broker, "basic.publish", nack), (self.broker, "basic.publish", cut),
                                        (self.broker, "confirm.select", cut), (self.broker, "basic.consume", cut),
-                                       (self.statements, "^SELECT 1 FROM message_inbox WHERE state", error())):
+                                       (self.statements, "^SELECT IF.payload_hash <> ", error())):
             proxy.at(pattern, action)
             self.retire(status=1)
             self.still_queued("a")
