@@ -37,7 +37,7 @@ class Stored(WithoutBroker, OldAndNew):
         self.until(lambda: len(self.handled("hang")), 1)
         self.kill(consumer)
         self.sql(FULL, "waiting", '"done"')
-        self.send("work", "done")  # a duplicate
+        self.send("work", "done", '"done"')  # a duplicate
         for n in range(20):
             self.send("work", f"backlog-{n:02}", key="backlog")
         self.send("nowhere", "failed")
