@@ -204,7 +204,7 @@ struct relmq_delivery {
 		uint64_t step_hash;       /* of the step that its external handler's calls were for; 0: they had none */
 		uint32_t once_per_hash;   /* of the once_per that had found this step */
 		uint64_t untouched_epoch; /* if just below `epoch`: no call has had an effect */
-		bool is_untouched;        /* at the release: nor has the call under this claim */
+		bool is_untouched;        /* the release records that no call has had an effect */
 	} inbox;
 
 	/* Owner: the worker, through inbox/once_per.h. The members before `keeps_key` are set on arrival. */

@@ -176,7 +176,7 @@ static bool may_lack_members(const relmq__http_answer *a)
 	return may_lack;
 }
 
-/* Only a 2xx answer in JSON can hold `emit` or `reply`. For any other answer, the status is enough. */
+/* Only a 2xx answer in JSON can bring `emit` or `reply`. Any other answer is judged by the part that has come. */
 bool relmq__http_answer_suffices(const relmq__http_answer *a, bool interrupted)
 {
 	enum { NO_CONTENT = 204 };
@@ -232,7 +232,7 @@ static void say(relmq_delivery *d, relmq_verdict verdict, const relmq__http_answ
 		relmq_delivery_reason(d, "HTTP %d%s%s", a->status, text[0] != '\0' ? ": " : "", text);
 }
 
-/* Parses `emit` or `reply` into *value, which stays NULL if the answer lacks that member. */
+/* Parses a member into *value, which stays NULL if the answer lacks that member. */
 static relmq_code parse_member(const relmq__json_picked *m, json_t **value, relmq__error *err)
 {
 	if (m->value.failed)

@@ -97,6 +97,21 @@ class AnyHandler:
         self.until_sql("SELECT COUNT(*) FROM message_deferred", 0)
         self.assertRegex(*self.until_parked(1), "^a/conflict-")
 
+    def test_a_kill_after_a_conflict_is_parked_neither_loses_nor_doubles_it(self):
+        doomed = self.begin(once_per=None)
+        self.run_each(refund("a", 10))
+        self.stop(doomed)
+        doomed = self.consumer(fail="consumer.forwarded=kill")
+        self.write(refund("a", 5))
+        self.until(lambda: doomed.poll() is not None)
+
+        self.consumer()
+        self.run_each(refund("last", 1, key="key-a"))  # the conflict has come again before this
+        self.assertRegex(*self.until_parked(1), "^a/conflict-")
+        self.replay("--force")
+        self.until_done(3)
+        self.assertEqual(self.number(COUNT), 3)
+
     def test_a_conflict_holds_its_key_with_on_park(self):
         self.begin(once_per=None, on_park="hold_key")
         self.run_each(refund("a", 10))
