@@ -56,6 +56,7 @@ list(APPEND relmq_library_sources
     consumer/partitions/members.c
     consumer/partitions/resize.c
     consumer/queue/breaker.c
+    consumer/queue/parked_filter.c
     consumer/queue/rate.c
     consumer/queue/turns.c
     consumer/queue/work_queue.c
@@ -113,6 +114,7 @@ list(APPEND relmq_library_sources
     consumer/worker/pace.c
     consumer/worker/peers.c
     consumer/worker/purge.c
+    consumer/worker/replays.c
     consumer/worker/room.c
     consumer/worker/run.c
     consumer/worker/run_external.c

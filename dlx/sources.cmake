@@ -11,6 +11,7 @@ list(APPEND relmq_library_sources
     dlx/parking/resend.c
     dlx/parking/target.c
     dlx/parking/walk.c
+    dlx/risk/risk.c
     dlx/table/api.c
     dlx/table/parked_json.c
     dlx/table/parked_rows.c
@@ -35,7 +36,6 @@ list(APPEND relmq_admin_sources
     dlx/operate/discard.c
     dlx/operate/edit.c
     dlx/operate/mover.c
-    dlx/operate/risk.c
     dlx/table/failure_updates.c
     dlx/table/row_replay.c
     dlx/operate/act.c

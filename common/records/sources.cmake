@@ -12,6 +12,7 @@ list(APPEND relmq_library_sources
     common/records/message/envelope.c
     common/records/message/inbox.c
     common/records/message/reason.c
+    common/records/message/replay.c
     common/records/message/sequence.c
     common/records/message/source.c
     common/records/message/successes.c
@@ -34,4 +35,5 @@ list(APPEND relmq_library_sources
     common/records/waiting/arrivals.c
     common/records/waiting/deferred_state.c
     common/records/waiting/deferred_table.c
-    common/records/waiting/failure_table.c)
+    common/records/waiting/failure_table.c
+    common/records/waiting/overtaking.c)

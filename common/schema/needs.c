@@ -28,7 +28,7 @@ static const need all_needs[] = {
 	{ "outbox_relay", "report", { [RELAY] = DML } },
 	{ "message_deferred", "parked_id", { [RELAY_WITHOUT_BROKER] = SELECT | INSERT | UPDATE, [CONSUMER] = DML } },
 	{ "message_step", "step", { [CONSUMER] = DML } }, /* may be a user's view, with only the first columns */
-	{ "message_failure", "copy_failed_at", { [CONSUMER] = DML } },
+	{ "message_failure", "overtaken_by", { [CONSUMER] = DML } },
 	{ "message_parked", "placeholder", { [CONSUMER_WITHOUT_BROKER] = SELECT | INSERT | UPDATE } },
 	{ "relmq_layout", "confirmed_at", { [RELAY] = SELECT, [CONSUMER] = DML } },
 	{ "relmq_lease", "expires_at", { [CONSUMER] = DML } },

@@ -139,6 +139,9 @@ static const relmq__migration additions[] = {
 	{ 36, "0036_compare.sql", (const char[]){
 #embed "additions/0036_compare.sql" suffix(, 0)
 	} },
+	{ 37, "0037_overtaking.sql", (const char[]){
+#embed "additions/0037_overtaking.sql" suffix(, 0)
+	} },
 };
 /* clang-format on */
 

@@ -390,8 +390,8 @@ CREATE TABLE IF NOT EXISTS message_saga (
 
 -- The first and the latest failure of each message that has failed at a consumer. A failed message may wait in a
 -- RabbitMQ queue, for a retry or because it is parked. With this table, relmq can find such a message without reading
--- those queues. Delivery never depends on the table. A message that is DONE in `message_inbox` is done, even if its row
--- here says that it has failed.
+-- those queues. The table also shows whether a later message has overtaken a parked one. A message that is DONE in
+-- `message_inbox` is done, even if its row here says that it has failed.
 -- Written by: Consumers, and the commands that park, replay or drop messages.
 -- Size: One row, without the payload, for each message that has failed within `consumer.inbox_retention`.
 -- Deleted: Each consumer deletes the rows of its own queues `consumer.inbox_retention` after their last failure.
@@ -417,11 +417,20 @@ CREATE TABLE IF NOT EXISTS message_failure (
 	copy_created_us BIGINT NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	copy_hash BIGINT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	copy_failed_at TIMESTAMP(6) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
+	-- When the message was first parked, which is its place in the order of its key.
+	parked_at TIMESTAMP(6) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
+	-- The hash of that key, while consumers watch for its later messages. NULL: they do not watch.
+	order_hash BIGINT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
+	-- The id of the later message that has started last. NULL: there is none.
+	followed_by VARBINARY(255) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
+	-- The id of a later message that has taken effect. NULL: none is known.
+	overtaken_by VARBINARY(255) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	PRIMARY KEY (consumer, msg_id),
 	KEY msg_id (msg_id),
 	KEY business_key (business_key, failed_at),
 	KEY state (queue, state, state_at),
-	KEY failed_at (consumer, failed_at)
+	KEY failed_at (consumer, failed_at),
+	KEY watched (consumer, order_hash, followed_by, parked_at)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 
 -- The parked messages that are kept in the database, and not in a parking queue of the broker. The columns `msg_id`,

@@ -11,11 +11,7 @@
 #include "records/waiting/deferred_table.h"
 #include "spans/context.h"
 
-enum {
-	ASK_ANYWAY_MS = 1000,
-	PARKED_IDS_MAX = 2000,
-	READ_EARLY_MS = 25 /* one worker renews the filter parked_ids while the others can still use it */
-};
+enum { ASK_ANYWAY_MS = 1000 };
 enum { NUMBER, CREATED_US, HASH, PARKED_IN, DROPPED_US, QUEUE }; /* the columns of relmq__failure_read_waiting() */
 
 static _Atomic uint64_t *slot_of(relmq__work_queue *q, uint64_t id_hash)
@@ -27,50 +23,6 @@ static void remember(relmq__work_queue *q, const relmq_delivery *d)
 {
 	uint64_t hash = relmq__delivery_id_hash(d);
 	atomic_store(slot_of(q, hash), hash);
-}
-
-/* The two bits of an id in its word of the filter parked_ids. */
-static uint64_t bits_of(uint64_t id_hash)
-{
-	return UINT64_C(1) << (id_hash >> 16 & 63) | UINT64_C(1) << (id_hash >> 24 & 63);
-}
-
-static bool may_be_parked(const relmq__work_queue *q, uint64_t id_hash)
-{
-	return (atomic_load(&q->parked_ids[id_hash % RELMQ__FAILED_ID_SLOTS]) & bits_of(id_hash)) == bits_of(id_hash);
-}
-
-/* Fills the filter parked_ids anew if it is out of date. A message that a command or another process has parked never
- * failed here, and its copy may well succeed. If too many are parked, the filter matches every id. False: it is
- * out of date, and another worker is still filling it. */
-static bool update_parked_ids(relmq__recorder *r, relmq__work_queue *q, const char *queue, int64_t now_ms)
-{
-	int64_t until_ms = atomic_load(&q->parked_ids_until_ms);
-	if (now_ms < until_ms - READ_EARLY_MS || atomic_exchange(&q->reads_parked_ids, true))
-		return now_ms < until_ms;
-
-	uint64_t words[RELMQ__FAILED_ID_SLOTS] = { 0 };
-	size_t count = 0;
-	MYSQL_RES *rows = relmq__recorded_parked(r, queue, PARKED_IDS_MAX + 1);
-	for (MYSQL_ROW row; rows != NULL && (row = mysql_fetch_row(rows)) != NULL;) {
-		if (row[0] == NULL) {
-			atomic_store(&q->last_drop_us, relmq__field_number(row[1]));
-			continue;
-		}
-
-		uint64_t hash = relmq__hash(row[0], mysql_fetch_lengths(rows)[0]);
-		words[hash % RELMQ__FAILED_ID_SLOTS] |= bits_of(hash);
-		count++;
-	}
-
-	/* A dropped id leaves the filter only now that last_drop_us covers its copies. */
-	for (size_t i = 0; rows != NULL && i < RELMQ__FAILED_ID_SLOTS; i++)
-		atomic_store(&q->parked_ids[i], count > PARKED_IDS_MAX ? UINT64_MAX : words[i]);
-	mysql_free_result(rows);
-
-	atomic_store(&q->parked_ids_until_ms, now_ms + RELMQ__PARKED_IDS_MS);
-	atomic_store(&q->reads_parked_ids, false);
-	return true;
 }
 
 /* A replay, a repair and a saga's message are sent again on purpose, under the same id. */
@@ -181,8 +133,8 @@ static bool drop_copies(relmq__recorder *r, relmq__work_queue *q, relmq_delivery
 	for (size_t i = 0; i < n; i++) {
 		uint64_t hash = relmq__delivery_id_hash(ds[i]);
 		bool has_failed = ds[i]->attempt == 1 && atomic_load(slot_of(q, hash)) == hash;
-		bool may_be_copy = ask_for_all || has_failed || may_be_parked(q, hash) ||
-		    was_written_before(ds[i], atomic_load(&q->last_drop_us));
+		bool may_be_copy = ask_for_all || has_failed || relmq__parked_filter_has_id(&q->parked, hash) ||
+		    was_written_before(ds[i], atomic_load(&q->parked.last_drop_us));
 		if (!may_be_copy || !may_be_dropped(q, ds[i]))
 			continue;
 
@@ -207,8 +159,10 @@ bool relmq__copies_drop(relmq__recorder *r, relmq__work_queue *q, relmq_delivery
 	int64_t now_ms = relmq__now_ms();
 	bool is_due = now_ms >= atomic_load(&q->ask_failures_at_ms);
 	bool ask_for_all = is_due || atomic_load(&q->agreed.shares_name);
+
+	/* A message that a command or another process has parked never failed here, and its copy may well succeed. */
 	if (!ask_for_all)
-		ask_for_all = !update_parked_ids(r, q, ds[0]->queue, now_ms);
+		ask_for_all = !relmq__recorded_renew_filter(r, q);
 
 	bool any = drop_copies(r, q, ds, n, ask_for_all);
 	if (is_due && !any)

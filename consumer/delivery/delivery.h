@@ -18,6 +18,7 @@
 #include "mq/message.h"
 #include "mq/sender.h"
 #include "records/waiting/deferred_table.h"
+#include "records/waiting/overtaking.h"
 #include "spans/span.h"
 
 enum { RELMQ__REASON_MAX = RELMQ_REASON_SIZE - 1 };
@@ -33,6 +34,7 @@ typedef struct relmq__key_batch {
 	bool waits;         /* the first message waits for the service */
 	bool broken;        /* set by the worker: a delivery failed or was dropped */
 	int64_t taken_ms, leased_until_ms;
+	int64_t settle_at_ms; /* its list stays until then: see relmq__scheduler_take_back() */
 	size_t list_len;
 	char list[UINT8_MAX]; /* the name of its list; mostly relmq__delivery_list_key() */
 	relmq_delivery *ds[];
@@ -226,6 +228,16 @@ struct relmq_delivery {
 		bool is_marked;    /* the message has the headers of a conflict */
 		bool has_own_step; /* the message is forced, and has left the ordinary step to the first message */
 	} conflict;
+
+	/* Owner: the worker, in worker/replays.c. The first two members are set on arrival. */
+	struct {
+		bool is_replay;
+		/* Another process may have parked a message of the key until this time; 0: the worker has asked since. */
+		int64_t taken_over_us;
+		uint64_t hash;        /* of the order key, as message_failure stores it; 0: none, or not known yet */
+		bool is_searched_for; /* a search of the inbox has given `verdict`, which is not RELMQ__IN_ORDER */
+		relmq__overtaking_verdict verdict;
+	} order;
 
 	/* Owner: the worker, in external/ and the external handler. The members from `start` on are also set
 	 * for a handler in a transaction. */

@@ -8,6 +8,7 @@
 #include "base/minmax.h"
 #include "mq/topology.h"
 #include "records/queues/ladder_names.h"
+#include "records/waiting/overtaking.h"
 
 enum {
 	ROWS_MAX = 100,   /* rows in one INSERT into message_failure */
@@ -46,6 +47,11 @@ static void note_error(relmq__recorder *r, int64_t began_ms, const relmq__error 
 		pause_recording(r, began_ms, err);
 }
 
+bool relmq__recorder_is_paused(const relmq__recorder *r)
+{
+	return relmq__now_ms() <= r->from_ms;
+}
+
 static relmq__failure failure_of(const relmq_delivery *d)
 {
 	relmq__failure f = { .consumer = d->consumer,
@@ -56,6 +62,7 @@ static relmq__failure failure_of(const relmq_delivery *d)
 		.attempt = d->attempt,
 		.created_us = relmq__msg_header_int(d->msg, "x-relmq-created-us", 0),
 		.payload_hash = d->inbox.payload_hash,
+		.is_replay = d->order.is_replay,
 		.state = d->state == RELMQ__DELIVERY_ANSWERED ? RELMQ__FAILURE_ANSWERED : RELMQ__FAILURE_PARKED };
 
 	if (d->verdict == RELMQ_RETRY && d->worker.delay_ms > 0) {
@@ -63,6 +70,8 @@ static relmq__failure failure_of(const relmq_delivery *d)
 		f.state = holds ? RELMQ__FAILURE_HELD : RELMQ__FAILURE_RETRYING;
 		f.delay_ms = d->worker.delay_ms;
 	}
+	if (f.state == RELMQ__FAILURE_PARKED)
+		f.order_hash = d->order.hash;
 	return f;
 }
 
@@ -141,6 +150,16 @@ void relmq__record_recovered(relmq__recorder *r, relmq__failure_list *list)
 	relmq__failure_list_free(list);
 }
 
+/* After a crash before this, the next message of the key ends the watch. */
+void relmq__record_replayed(relmq__recorder *r, relmq__failure_list *list)
+{
+	relmq__error err;
+	int64_t began_ms = relmq__now_ms();
+	if (began_ms >= r->from_ms && relmq__failure_unwatch(r->db, list, &err) != RELMQ_OK)
+		note_error(r, began_ms, &err);
+	relmq__failure_list_free(list);
+}
+
 /* A missing table or column is refused at once, and must not pause the writes. */
 MYSQL_RES *relmq__recorded_waiting(relmq__recorder *r, const char *consumer, const relmq__buf *ids, bool any_in_table)
 {
@@ -157,15 +176,37 @@ MYSQL_RES *relmq__recorded_waiting(relmq__recorder *r, const char *consumer, con
 	return rows;
 }
 
-MYSQL_RES *relmq__recorded_parked(relmq__recorder *r, const char *queue, int most)
+bool relmq__recorded_renew_filter(relmq__recorder *r, relmq__work_queue *q)
 {
 	relmq__error err;
 	MYSQL_RES *rows = NULL;
+	int64_t began_us = relmq__now_us();
+	if (!relmq__parked_filter_begin_read(&q->parked, began_us))
+		return relmq__parked_filter_is_current(&q->parked, began_us);
+
+	relmq_code code = RELMQ_OK;
+	if (began_us / 1000 >= r->from_ms)
+		code = relmq__failure_read_parked(
+		    r->db, q->settings->queue, q->consumer, RELMQ__FILTER_MAX + 1, &rows, &err);
+	if (code == RELMQ_EDB && r->db->class != RELMQ__DB_PERMANENT)
+		note_error(r, began_us / 1000, &err);
+
+	relmq__parked_filter_fill(&q->parked, rows, began_us);
+	mysql_free_result(rows);
+	return true;
+}
+
+void relmq__recorded_watched(
+    relmq__recorder *r, const char *consumer, const relmq__buf *order_hashes, relmq__idset *watched)
+{
+	relmq__error err;
 	int64_t began_ms = relmq__now_ms();
-	if (began_ms >= r->from_ms && relmq__failure_read_parked(r->db, queue, most, &rows, &err) == RELMQ_EDB &&
-	    r->db->class != RELMQ__DB_PERMANENT)
+	if (began_ms < r->from_ms)
+		return;
+
+	relmq_code code = relmq__overtaking_find_watched(r->db, consumer, order_hashes, watched, &err);
+	if (code == RELMQ_EDB && r->db->class != RELMQ__DB_PERMANENT)
 		note_error(r, began_ms, &err);
-	return rows;
 }
 
 bool relmq__recorded_failure(relmq__recorder *r, const relmq_delivery *d)

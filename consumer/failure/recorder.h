@@ -4,6 +4,7 @@
 #define RELMQ_CONSUMER_FAILURE_RECORDER_H
 
 #include "consumer/delivery/delivery.h"
+#include "consumer/queue/work_queue.h"
 #include "records/waiting/failure_table.h"
 
 typedef struct relmq__recorder {
@@ -20,6 +21,9 @@ typedef struct relmq__recorder {
 	} lost;
 } relmq__recorder;
 
+/** True after a write has failed, until the next is tried. */
+bool relmq__recorder_is_paused(const relmq__recorder *r);
+
 /** Writes the row of a delivery whose verdict is RETRY or REJECT. Fails only if the session is lost or its server is
  *  read-only, and not for the third lost session in a row. `err` must not be NULL. */
 [[nodiscard]] relmq_code relmq__record_failure(relmq__recorder *r, const relmq_delivery *d, relmq__error *err);
@@ -28,10 +32,15 @@ typedef struct relmq__recorder {
 void relmq__record_key_batches(relmq__recorder *r, relmq__key_batch *first);
 /** Marks messages as done after a failure, and empties the list. */
 void relmq__record_recovered(relmq__recorder *r, relmq__failure_list *list);
+/** Ends the watch for replays that are done, and empties the list. */
+void relmq__record_replayed(relmq__recorder *r, relmq__failure_list *list);
 /** Like relmq__failure_read_waiting(). NULL: not known. */
 MYSQL_RES *relmq__recorded_waiting(relmq__recorder *r, const char *consumer, const relmq__buf *ids, bool any_in_table);
-/** Like relmq__failure_read_parked(). NULL: not known. */
-MYSQL_RES *relmq__recorded_parked(relmq__recorder *r, const char *queue, int most);
+/** Fills the queue's filter anew, if that is due. False: it is out of date, and another worker is still filling it. */
+bool relmq__recorded_renew_filter(relmq__recorder *r, relmq__work_queue *q);
+/** Like relmq__overtaking_find_watched(). Adds nothing if that is not known. */
+void relmq__recorded_watched(
+    relmq__recorder *r, const char *consumer, const relmq__buf *order_hashes, relmq__idset *watched);
 /** True only if the message is known to have failed before. */
 bool relmq__recorded_failure(relmq__recorder *r, const relmq_delivery *d);
 /** True only if the queue's parking queue is known to hold at least as many messages as message_failure records as

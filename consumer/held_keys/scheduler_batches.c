@@ -10,10 +10,25 @@ enum {
 	LOG_MS = 60000,         /* between two log lines about locks */
 	RENEW_MAX_MS = 3500,    /* between renewals: another consumer may cut a lease to 10 s (deferred_keys_wake.c) */
 	IDLE_MS = 60000,        /* without a take, until the process's lease is ended */
-	RENEWALS = 3            /* of a lease within its time */
+	FILTERS_RENEWED_MS = 2 * RELMQ__PARKED_IDS_MS, /* after which all processes know of a parked message */
+	RENEWALS = 3                                   /* of a lease within its time */
 };
 
 /* --- to the workers and back -------------------------------------------------------------- */
+
+/* Whether the key of a message that was just parked may go on in a process whose filter lacks it: see
+ * worker/replays.c. A process that takes the next row of the list asks for its key. But a list that ends leaves the key
+ * to whoever gets the broker's deliveries. */
+static bool may_pass_unseen(const relmq__scheduler_env *e, const relmq_delivery *d)
+{
+	const relmq__work_queue *q = &e->queues[d->queue_index];
+	const relmq__key_batch *batch = d->row.key_batch;
+	bool is_parked = d->state == RELMQ__DELIVERY_FORWARDED && d->row.parked_id == 0;
+	bool goes_on_here = atomic_load(&q->gets_all_keys) && !atomic_load(&q->agreed.leaves);
+
+	return is_parked && d->order.hash != 0 && d == batch->ds[batch->count - 1] && !e->without_broker &&
+	    !goes_on_here;
+}
 
 void relmq__scheduler_take_back(relmq__scheduler *scheduler)
 {
@@ -24,6 +39,9 @@ void relmq__scheduler_take_back(relmq__scheduler *scheduler)
 
 		if (d->call.defers_earlier && d->row.due_us >= *waits_before_us)
 			*waits_before_us = d->row.due_us + 1;
+
+		if (may_pass_unseen(e, d))
+			batch->settle_at_ms = relmq__now_ms() + FILTERS_RENEWED_MS;
 
 		assert(batch->back < batch->count);
 		batch->back++;
@@ -38,10 +56,11 @@ void relmq__scheduler_take_back(relmq__scheduler *scheduler)
 		atomic_fetch_sub(&e->mailboxes->held_in_flight, 1);
 	}
 
-	bool try_locked = relmq__now_ms() >= scheduler->locked_at_ms;
+	int64_t now_ms = relmq__now_ms();
+	bool try_locked = now_ms >= scheduler->locked_at_ms;
 	for (relmq__key_batch *batch = TAILQ_FIRST(&scheduler->in_flight), *next; batch != NULL; batch = next) {
 		next = TAILQ_NEXT(batch, link);
-		if (batch->back < batch->count || (batch->locked && !try_locked))
+		if (batch->back < batch->count || (batch->locked && !try_locked) || now_ms < batch->settle_at_ms)
 			continue;
 		TAILQ_REMOVE(&scheduler->in_flight, batch, link);
 		TAILQ_INSERT_TAIL(&scheduler->ended, batch, link);
@@ -86,6 +105,7 @@ static void give_up_if_over(const relmq__scheduler *scheduler, relmq_delivery *d
 void relmq__scheduler_hand_over(relmq__scheduler *scheduler, relmq__key_batch *batch, unsigned queue_index)
 {
 	const relmq__scheduler_env *e = scheduler->env;
+	int64_t now_us = relmq__now_us();
 
 	for (size_t i = 0; i < batch->count; i++) {
 		/* An appended row may have no id. */
@@ -105,6 +125,7 @@ void relmq__scheduler_hand_over(relmq__scheduler *scheduler, relmq__key_batch *b
 
 	for (size_t i = 0; i < batch->count; i++) {
 		relmq_delivery *d = batch->ds[i];
+		d->order.taken_over_us = now_us;
 		give_up_if_over(scheduler, d);
 		relmq__bodies_store(&e->mailboxes->bodies, d);
 		relmq__worker_put(w, d);

@@ -11,10 +11,18 @@ void relmq__hashes_set(relmq_delivery *d)
 	const void *body = relmq_delivery_body(d, &len);
 	if (d->inbox.payload_hash == 0)
 		d->inbox.payload_hash = relmq__payload_hash(body, len);
+	relmq__hashes_set_keys(d);
+}
 
+void relmq__hashes_set_keys(relmq_delivery *d)
+{
 	amqp_bytes_t key = relmq__delivery_key_bytes(d);
 	if (d->inbox.key_hash == 0)
 		d->inbox.key_hash = relmq__business_key_hash(key.bytes, key.len);
+
+	key = relmq__delivery_order_key(d);
+	if (d->order.hash == 0)
+		d->order.hash = d->key.whole_queue ? relmq__business_key_hash(key.bytes, key.len) : d->inbox.key_hash;
 }
 
 void relmq__hash_add_value(relmq__buf *sql, uint64_t hash)

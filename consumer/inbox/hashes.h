@@ -13,6 +13,8 @@
 
 /** Sets both hashes in d->inbox. The body must be in memory. */
 void relmq__hashes_set(relmq_delivery *d);
+/** Sets only the hashes of the keys, for which the body need not be in memory. */
+void relmq__hashes_set_keys(relmq_delivery *d);
 
 /** Appends a comma, and the hash as a SQL value. */
 void relmq__hash_add_value(relmq__buf *sql, uint64_t hash);

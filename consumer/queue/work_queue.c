@@ -11,6 +11,7 @@
 #include "mq/fields.h"
 #include "records/message/reason.h"
 #include "records/message/repair.h"
+#include "records/message/replay.h"
 #include "records/saga/saga.h"
 #include "spans/context.h"
 
@@ -194,6 +195,7 @@ void relmq__work_queue_assign(const relmq__work_queue *q, relmq_delivery *d)
 
 	d->saga.role = relmq__participant_role(d);
 	relmq__identity_give_key(&q->key_from, d);
+	d->order.is_replay = relmq__is_replay(d->msg);
 	relmq__conflict_judge_arrival(d);
 	if (needs_step(q, d))
 		relmq__once_per_read(&q->once_per, d);

@@ -8,6 +8,7 @@
 #include "consumer/delivery/once_per.h"
 #include "consumer/queue/breaker.h"
 #include "consumer/queue/handler.h"
+#include "consumer/queue/parked_filter.h"
 #include "consumer/queue/partitioning.h"
 #include "consumer/queue/rate.h"
 #include "consumer/queue/turns.h"
@@ -71,9 +72,11 @@ typedef struct relmq__work_queue {
 	} walks[7];
 
 	/* Written by the receiver. */
-	_Atomic size_t unacked;       /* unfinished deliveries from the broker, or from the key scheduler without one */
-	bool refuses_timeout;         /* the queue refused x-consumer-timeout */
-	atomic_bool parks;            /* the broker's queue is known to park rejected messages itself */
+	_Atomic size_t unacked; /* unfinished deliveries from the broker, or from the key scheduler without one */
+	bool refuses_timeout;   /* the queue refused x-consumer-timeout */
+	atomic_bool
+	    gets_all_keys; /* the work queue has delivered to this process since it subscribed, and so to no other */
+	atomic_bool parks; /* the broker's queue is known to park rejected messages itself */
 	relmq__channel_state channel; /* of a further channel that begins with this queue: see receive/spread.c */
 
 	/* Written by the key scheduler. */
@@ -94,10 +97,7 @@ typedef struct relmq__work_queue {
 	_Atomic uint64_t
 	    failed_ids[RELMQ__FAILED_ID_SLOTS]; /* hashes of ids that have failed: see admission/copies.c */
 	_Atomic int64_t ask_failures_at_ms;     /* when to look up all ids of a batch in message_failure */
-	_Atomic uint64_t parked_ids[RELMQ__FAILED_ID_SLOTS]; /* a Bloom filter of the ids that are parked */
-	_Atomic int64_t parked_ids_until_ms;                 /* when that filter is out of date */
-	_Atomic int64_t last_drop_us; /* read with that filter: when a parked message was last dropped; or 0 */
-	atomic_bool reads_parked_ids; /* a worker fills the filter */
+	relmq__parked_filter parked;
 	_Atomic uint64_t open_steps[RELMQ__STEP_SLOTS]; /* hashes of steps that transactions of this process have */
 	atomic_int step_looks; /* picks whose steps are still looked up before their claim: see worker/once_per.c */
 	_Atomic int64_t compare_ids_at_ms; /* when to check that id_from is used; INT64_MAX: it is not, as logged */

@@ -106,6 +106,7 @@ static relmq_code consume(relmq__channel *c, unsigned index, const char *name, s
 	amqp_table_entry_t timeout;
 	relmq__work_queue *q = &c->receiver->env->queues[index];
 	q->deferred_version++;
+	atomic_store(&q->gets_all_keys, false);
 
 	relmq_code code = set_prefetch(c, prefetch, err);
 	if (code != RELMQ_OK)

@@ -6,7 +6,9 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "consumer/receive/parts.h"
+#include "dlx/ladder/ladder.h"
 #include "records/message/sequence.h"
+#include "records/waiting/failure_table.h"
 
 enum {
 	MANY_REDELIVERIES = 15, /* near the limit: a close adds one, and RabbitMQ 4 parks a message at 20 by default */
@@ -80,6 +82,19 @@ static void check_order(relmq__channel *c, const relmq__work_queue *q, relmq_del
 	                                      : relmq__arrivals_add(&in->arrivals, last, d, in->prefetch, c->read_ms);
 }
 
+/* A subscription that has been silent may have stood by until now. Another process then had its keys. */
+static void note_takeover(relmq__channel *c, const relmq__work_queue *q, relmq_delivery *d)
+{
+	relmq__flow *flow = c->is_partition ? &c->flow : &c->receiver->by_queue[q->index].flow;
+	int64_t now_us = relmq__now_us();
+	if (now_us - flow->last_us > RELMQ__PARKED_IDS_MS * INT64_C(1000) || flow->generation != c->generation)
+		flow->began_us = now_us;
+
+	flow->last_us = now_us;
+	flow->generation = c->generation;
+	d->order.taken_over_us = flow->began_us;
+}
+
 static void hand_over(relmq__channel *c, relmq_delivery *d, unsigned queue_index)
 {
 	relmq__receiver *r = c->receiver;
@@ -95,6 +110,7 @@ static void hand_over(relmq__channel *c, relmq_delivery *d, unsigned queue_index
 	    relmq__msg_header_int(d->msg, "x-relmq-due-us", relmq__msg_header_int(d->msg, "x-relmq-created-us", 0));
 	LIST_INSERT_HEAD(&r->by_queue[queue_index].unacked, d, broker.unacked);
 	check_order(c, q, d);
+	note_takeover(c, q, d);
 
 	q->unacked++;
 	r->changes++;
@@ -110,6 +126,7 @@ static void hand_over(relmq__channel *c, relmq_delivery *d, unsigned queue_index
 	}
 
 	r->presence.last_delivery_ms[queue_index] = relmq__now_ms();
+	atomic_store(&q->gets_all_keys, !r->by_queue[queue_index].to_router);
 	relmq__sides_give(r, d);
 }
 
@@ -160,6 +177,13 @@ static void on_deliver(void *arg, relmq__msg *msg, amqp_bytes_t consumer_tag, ui
 	if (!accept_tag(c, consumer_tag, tag, &index)) {
 		relmq__channel_break(
 		    c, 0, "sent what was not asked for", "a message with an unknown tag, or far beyond the prefetch");
+		relmq__delivery_free(d);
+		return;
+	}
+
+	/* The router has done this for the messages of a partition. */
+	if (!c->is_partition && !relmq__ladder_note_return(msg, c->receiver->env->queues[index].settings->queue)) {
+		relmq__channel_break(c, 0, "sent a message that the consumer cannot take", "out of memory");
 		relmq__delivery_free(d);
 		return;
 	}

@@ -74,6 +74,11 @@ typedef struct relmq__key_slot { /* the worker of all keys whose hashes share th
 
 typedef struct relmq__receiver relmq__receiver;
 
+typedef struct relmq__flow { /* the deliveries of a subscription that have come without a pause: see handover.c */
+	uint64_t generation; /* of their channel */
+	int64_t began_us, last_us;
+} relmq__flow;
+
 typedef struct relmq__channel {
 	relmq__receiver *receiver;
 	relmq__channel_state *state; /* shared with the other threads */
@@ -118,6 +123,7 @@ typedef struct relmq__channel {
 	uint64_t marker_tag;   /* of a marker that waits for the deliveries before it; 0: none */
 	int64_t marker_epoch;
 	relmq__arrivals arrivals;
+	relmq__flow flow;
 } relmq__channel;
 
 typedef struct relmq__queue_deliveries { /* the receiver's state for one work queue */
@@ -128,6 +134,7 @@ typedef struct relmq__queue_deliveries { /* the receiver's state for one work qu
 	size_t prefetch;                 /* in this generation of the queue's channel */
 	TAILQ_HEAD(relmq__recalled, relmq_delivery) recalled; /* on their way between workers and router */
 	relmq__arrivals arrivals;                             /* of the work queue's own subscription */
+	relmq__flow flow;                                     /* likewise */
 	relmq__channel *partitions[RELMQ__PARTITIONS_MAX];    /* NULL: never subscribed */
 	LIST_HEAD(relmq__unacked, relmq_delivery) unacked;    /* all unfinished deliveries, also of partitions */
 	int64_t unsteady_ms;                                  /* when the queue last had to take deliveries back */

@@ -224,8 +224,10 @@ static relmq__check_fn *const checks[] = {
 	relmq__once_notice_unused,    /* `id_from` and `once_per` */
 	relmq__once_admit,            /* `once_per` */
 	admit_saga_messages,          /* sagas */
+	relmq__replays_learn_keys,    /* replays */
 	relmq__lists_join,            /* held keys */
 	admit_events,                 /* bindings */
+	relmq__replays_admit,         /* replays */
 	admit_repair,                 /* repairs */
 	avoid_locked_claims,          /* external handlers */
 	limit_batch,                  /* batches */

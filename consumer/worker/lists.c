@@ -26,7 +26,7 @@ static bool can_ask_in_opening(const relmq__worker_context *w, const relmq_deliv
 	relmq__work_queue *q = w->transaction.queue;
 	return relmq__transaction_has_opening(&w->transaction, d) && !w->deferrals[q->index].met_list &&
 	    q->rate.burst == 0 && !relmq__is_repair(d) && !relmq__foreign_bindings_match(q, d) &&
-	    w->db.server_defaults.level != RELMQ__LEVEL_READ_UNCOMMITTED;
+	    !relmq__replays_concern(q, d) && w->db.server_defaults.level != RELMQ__LEVEL_READ_UNCOMMITTED;
 }
 
 /* Asks the database, and appends each picked delivery whose key has a list to that list. */

@@ -238,6 +238,7 @@ void relmq__worker_free(relmq__worker_context *w)
 	relmq__external_free(&w->external);
 	relmq__upkeep_free(&w->upkeep);
 	relmq__deferred_free(&w->outcomes.deferred);
+	relmq__risk_free(&w->replays.facts);
 	relmq__transaction_free(&w->transaction);
 
 	relmq__db_close(&w->db);

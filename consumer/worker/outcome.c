@@ -11,6 +11,7 @@
 #include "consumer/delivery/conflict.h"
 #include "consumer/delivery/saga_answer.h"
 #include "consumer/failure/parking.h"
+#include "consumer/inbox/hashes.h"
 #include "consumer/worker/parts.h"
 #include "dlx/ladder/ladder.h"
 #include "records/message/reason.h"
@@ -41,6 +42,8 @@ static void give_back(relmq__outcomes *o, relmq_delivery *d)
 	bool is_done = d->state == RELMQ__DELIVERY_COMMITTED || d->state == RELMQ__DELIVERY_DUPLICATE;
 	if (is_done && d->attempt > 1 && !d->failure.has_other_copy)
 		relmq__failure_list_add(&o->recovered, amqp_cstring_bytes(d->queue), relmq__delivery_id_bytes(d));
+	else if (is_done && d->order.is_replay && d->order.hash != 0)
+		relmq__failure_list_add(&o->replayed, amqp_cstring_bytes(d->queue), relmq__delivery_id_bytes(d));
 
 	bool is_held = d->row.key_batch != NULL; /* such a message only goes back to its list */
 	if (d->state == RELMQ__DELIVERY_DROPPED && !is_held)
@@ -61,11 +64,15 @@ void relmq__outcomes_flush(relmq__outcomes *o)
 		relmq__queue_wake(o->mailboxes->to_scheduler);
 	o->effects = o->receiver_needs_wake = o->scheduler_needs_wake = false;
 
-	bool gathers = o->queue->count > 0 && o->recovered.count < GATHER_ROWS && relmq__now_ms() < o->record_at_ms;
-	if (o->recovered.count == 0 || gathers)
+	size_t count = o->recovered.count + o->replayed.count;
+	bool gathers = o->queue->count > 0 && count < GATHER_ROWS && relmq__now_ms() < o->record_at_ms;
+	if (count == 0 || gathers)
 		return;
 
-	relmq__record_recovered(&o->recorder, &o->recovered);
+	if (o->recovered.count > 0)
+		relmq__record_recovered(&o->recorder, &o->recovered);
+	if (o->replayed.count > 0)
+		relmq__record_replayed(&o->recorder, &o->replayed);
 	o->record_at_ms = relmq__now_ms() + GATHER_MS;
 }
 
@@ -206,9 +213,12 @@ static relmq_code give_up(relmq__outcomes *o, relmq_delivery *d, relmq__error *e
 	}
 
 	/* Only this row shows a message in the parking queue, so such a message waits for a session. */
+	relmq__hashes_set_keys(d);
 	code = relmq__record_failure(&o->recorder, d, err);
 	if (code != RELMQ_OK && d->state != RELMQ__DELIVERY_ANSWERED)
 		return code;
+	if (d->order.hash != 0 && !relmq__recorder_is_paused(&o->recorder))
+		relmq__parked_filter_add_key(&q->parked, d->order.hash);
 	RELMQ_FAIL_POINT("consumer.failure_recorded");
 
 	if (may_hold_key && !d->deferral.is_refused) {

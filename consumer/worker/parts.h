@@ -11,6 +11,7 @@
 #include "consumer/worker/purge.h"
 #include "consumer/worker/worker.h"
 #include "consumer/worker/worker_queue.h"
+#include "dlx/risk/risk.h"
 
 /* --- layout.c -------------------------------------------------------------------------------- */
 
@@ -58,7 +59,8 @@ typedef struct relmq__outcomes {
 	relmq__deferred deferred;
 	relmq__recorder recorder;
 	relmq__failure_list recovered; /* messages that are done after a failure, for message_failure */
-	int64_t record_at_ms;          /* when a busy worker writes `recovered` */
+	relmq__failure_list replayed;  /* replays that are done at their first attempt, likewise */
+	int64_t record_at_ms;          /* when a busy worker writes the two lists */
 	bool receiver_needs_wake;      /* deliveries were given back, and the receiver is not woken yet */
 	bool scheduler_needs_wake;     /* a retry is due soon, and the key scheduler may not be polling for it */
 	bool effects;                  /* a message was committed in this turn */
@@ -145,6 +147,11 @@ typedef struct relmq__worker_context {
 	int64_t end_silent_at_ms;                  /* the next search for the sessions of silent processes */
 	relmq__permit permit;                      /* the last permit that a queue's rate gave */
 	relmq__upkeep upkeep;
+	struct { /* see replays.c */
+		relmq__risk_facts facts;
+		const relmq__work_queue *queue; /* that the facts are about */
+		int64_t until_ms;               /* when they are read again */
+	} replays;
 } relmq__worker_context;
 
 /** A check between a pick and its handler: see checks.c. It gets at least one delivery in w->picked, and returns how
@@ -257,6 +264,19 @@ relmq__check_fn relmq__alone_begin_if_needed;
 void relmq__alone_end(relmq__worker_context *w);
 /** Call after each turn: the worker's run is over, unless calls are open or not yet settled. */
 void relmq__alone_note_turn_end(relmq__worker_context *w);
+
+/* --- replays.c -------------------------------------------------------------------------------- */
+
+/* Judges a replay where it takes effect, and keeps the record by which a later replay is judged. */
+
+/** Makes the queue's filter know each picked key that has a watched dead letter. Lets the whole pick pass. */
+relmq__check_fn relmq__replays_learn_keys;
+/** Call after relmq__replays_learn_keys(). Whether relmq__replays_admit() has work with the delivery. That work is only
+ *  right once it is known that the delivery's key has no list. */
+bool relmq__replays_concern(const relmq__work_queue *q, const relmq_delivery *d);
+/** Rejects a replay that is not safe, and makes any message of a key with a dead letter its follower. Cuts the pick
+ *  before the second delivery of such a key. */
+relmq__check_fn relmq__replays_admit;
 
 /* --- lists.c ---------------------------------------------------------------------------------- */
 

@@ -57,6 +57,7 @@ static const relmq__option replay_options[] = {
 	    .help =
 	        "also replay conflicts, and messages whose effect could be repeated or lost; with --edit, also take a "
 	        "body that is empty, invalid JSON or no UTF-8 text" },
+	{ "--out-of-order", .help = "also replay messages that a later one of their key has overtaken" },
 	{ "--header", "NAME=VALUE", .help = "for one ID: set a header; may be repeated" },
 	{ "--no-header", "NAME", .help = "for one ID: remove a header; may be repeated" },
 	RELMQ__WHY_OPTION,

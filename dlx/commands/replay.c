@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 
 #include "base/cell.h"
 #include "base/clock.h"
@@ -11,7 +10,7 @@
 #include "dlx/commands/commands.h"
 #include "dlx/commands/select.h"
 #include "dlx/operate/mover.h"
-#include "dlx/operate/risk.h"
+#include "dlx/risk/risk.h"
 #include "program/action.h"
 #include "program/table.h"
 #include "records/message/conflict.h"
@@ -35,7 +34,7 @@ typedef struct replay_job {
 	relmq__edit edit;
 	relmq__buf body;
 	bool yes, verbose;
-	bool refuses_risks;
+	relmq__replay_flags flags;
 	destination direct, by_exchange; /* with --to origin, messages of both kinds may alternate */
 	relmq__error unread;             /* why a destination's facts could not be read */
 	uint64_t at_risk[RELMQ__RISKS];  /* messages that stay parked for each risk */
@@ -113,7 +112,7 @@ static int take_options(replay_job *c, const relmq__args *a)
 	const char *to = relmq__args_text(a, "--to"), *routing_key = relmq__args_text(a, "--routing-key");
 	c->yes = relmq__args_has(a, "--yes");
 	c->verbose = relmq__args_has(a, "--verbose");
-	c->refuses_risks = !relmq__args_has(a, "--force");
+	c->flags = (relmq__replay_flags){ relmq__args_has(a, "--force"), relmq__args_has(a, "--out-of-order") };
 	c->mover.walk.rate = relmq__args_number(a, "--rate", 0);
 
 	if (to != NULL && !relmq__target_parse(target, to))
@@ -174,52 +173,58 @@ static void print_edit(const relmq__buf *what)
 	(void) printf("\n");
 }
 
-/* Sets *db to NULL if the replay goes by the configuration alone. A database that is down may know of a changed name,
- * so that is a failure while risks are refused. */
-static relmq_code open_database(replay_job *c, relmq__db **db, relmq__error *err)
+static relmq_code open_database(replay_job *c, relmq__error *err)
 {
 	relmq__parked_rows *rows = &c->selected.rows;
-	bool is_needed = c->refuses_risks;
-	*db = NULL;
-	if (c->selected.no_database && !is_needed)
-		return RELMQ_OK;
-
 	bool is_in_use = c->mover.walk.row != 0 && rows->db.mysql != NULL; /* the walk of the rows renews its session */
-	relmq_code code = is_in_use ? RELMQ_OK : relmq__parked_rows_open(rows, err);
-	if (code == RELMQ_OK)
-		*db = &rows->db;
-	return is_needed ? code : RELMQ_OK;
+	return is_in_use ? RELMQ_OK : relmq__parked_rows_open(rows, err);
 }
 
-/* The facts about the queues that get a replay to this address. A failure is left in c->unread. */
-static const relmq__risk_facts *facts_for(replay_job *c, const relmq__address *to)
+/* The facts about the queues that get a replay to this address. A failure is left in c->unread. A forced replay goes on
+ * without the database, and does not wait for it again: its consumer still judges the order. */
+static relmq__risk_facts *facts_for(replay_job *c, const relmq__address *to)
 {
 	char queue[RELMQ__QUEUE_NAME_SIZE];
-	relmq__db *db;
 
 	bool is_direct = to->exchange.len == 0 && to->routing_key.len > 0;
 	destination *d = is_direct ? &c->direct : &c->by_exchange;
 	amqp_bytes_t name = is_direct ? to->routing_key : amqp_cstring_bytes(c->mover.walk.queue);
 	(void) snprintf(queue, sizeof(queue), "%.*s", RELMQ__BYTES(name));
 
-	bool is_outdated =
-	    c->refuses_risks && relmq__now_ms() - d->read_ms >= RELMQ_FAIL_NUMBER("replay.facts_ms", FACTS_MS);
+	bool is_outdated = relmq__now_ms() - d->read_ms >= RELMQ_FAIL_NUMBER("replay.facts_ms", FACTS_MS);
 	if (strcmp(d->queue, queue) == 0 && !is_outdated)
 		return &d->facts;
 
 	memcpy(d->queue, queue, sizeof(queue));
-	c->unread.code = open_database(c, &db, &c->unread);
+	relmq__risk_free(&d->facts);
+	d->facts.kept.ms = c->selected.rows.settings->consumer.inbox_retention_ms;
+	d->read_ms = relmq__now_ms();
+	if (c->flags.force && (c->selected.no_database || c->unread.code != RELMQ_OK))
+		return &d->facts;
+
+	c->unread.code = open_database(c, &c->unread);
 	if (c->unread.code == RELMQ_OK)
-		c->unread.code =
-		    relmq__risk_read(&d->facts, db, c->selected.rows.settings, queue, !is_direct, &c->unread);
+		c->unread.code = relmq__risk_read(
+		    &d->facts, &c->selected.rows.db, c->selected.rows.settings, queue, !is_direct, &c->unread);
 	d->read_ms = relmq__now_ms();
 	return &d->facts;
 }
 
-static relmq__risk risk_of(const replay_job *c, const relmq__risk_facts *facts, const relmq__parked *m)
+/* A failure is left in c->unread. */
+static relmq__risk risk_of(replay_job *c, relmq__risk_facts *facts, const relmq__parked *m)
 {
-	int64_t written_s = m->age_s >= 0 ? (int64_t) time(NULL) - m->age_s : -1;
-	return relmq__risk_of(facts, m->id, m->is_conflict, written_s, c->mover.walk.parked_us);
+	relmq__dead_letter letter = relmq__risk_letter(m, relmq__risk_order_hash(facts, m->key));
+	if (letter.written_s < 0 && c->mover.walk.parked_us > 0)
+		letter.written_s = (int64_t) (c->mover.walk.parked_us / 1'000'000);
+
+	relmq__overtaking order = relmq__overtaking_of(&facts->order, &letter);
+	bool are_read = c->unread.code == RELMQ_OK && facts->consumer[0] != '\0';
+	if (order.needs_search && are_read && !c->flags.out_of_order) {
+		c->unread.code = relmq__overtaking_search_inbox(
+		    &facts->order, &c->selected.rows.db, facts->consumer, order.parked_us, &c->unread);
+		order = relmq__overtaking_of(&facts->order, &letter);
+	}
+	return relmq__risk_of(facts, &letter, &order, c->flags);
 }
 
 /* Whether the message is older than the retention, which gets it a warning if it is replayed. */
@@ -230,6 +235,14 @@ static bool is_forgotten(replay_job *c, const relmq__risk_facts *facts, const re
 	if (forgotten)
 		c->exceeded_ms = kept_ms;
 	return forgotten;
+}
+
+/* Tells the consumer what the person has allowed. False: out of memory. */
+static bool add_flags(const replay_job *c, relmq__msg *msg, const relmq__parked *m)
+{
+	if (m->is_conflict && !relmq__conflict_force(msg))
+		return false;
+	return relmq__replay_set_flags(msg, c->flags);
 }
 
 static relmq__decision choose(void *arg, relmq__msg *msg, const relmq__parked *m)
@@ -246,11 +259,11 @@ static relmq__decision choose(void *arg, relmq__msg *msg, const relmq__parked *m
 		return RELMQ__KEEP;
 	}
 
-	const relmq__risk_facts *facts = facts_for(c, &to);
-	if (c->refuses_risks && c->unread.code != RELMQ_OK)
+	relmq__risk_facts *facts = facts_for(c, &to);
+	relmq__risk risk = risk_of(c, facts, m);
+	if (!c->flags.force && c->unread.code != RELMQ_OK)
 		return RELMQ__ENOUGH;
 
-	relmq__risk risk = c->refuses_risks ? risk_of(c, facts, m) : RELMQ__RISK_NONE;
 	if (risk == RELMQ__RISK_UNRECORDED)
 		memcpy(c->unrecorded, facts->unrecorded, sizeof(c->unrecorded));
 	if (risk != RELMQ__RISK_NONE) {
@@ -259,7 +272,7 @@ static relmq__decision choose(void *arg, relmq__msg *msg, const relmq__parked *m
 		return RELMQ__KEEP;
 	}
 
-	if (m->is_conflict && c->yes && !relmq__conflict_force(msg)) {
+	if (c->yes && !add_flags(c, msg, m)) {
 		c->mover.failed.code = relmq__fail_nomem(&c->mover.failed);
 		return RELMQ__ENOUGH;
 	}
@@ -307,7 +320,8 @@ static void tell_of_risk(const replay_job *c, relmq__risk risk)
 		    "%llu message(s) stay because of queue %s: %s; if nobody uses that queue, retire it; --force replays them",
 		    count, c->unrecorded, text);
 	else
-		(void) relmq__program_fail("%llu message(s) stay: %s; --force replays them", count, text);
+		(void) relmq__program_fail(
+		    "%llu message(s) stay: %s; %s replays them", count, text, relmq__risk_flag(risk));
 }
 
 static void print_sum(const replay_job *c)
@@ -342,7 +356,7 @@ static int finish(replay_job *c, relmq_code code, const relmq__error *err)
 		print_sum(c);
 
 	/* This failure comes first, because the broker may have given up during the wait for the database. */
-	if (c->refuses_risks && c->unread.code != RELMQ_OK)
+	if (!c->flags.force && c->unread.code != RELMQ_OK)
 		return relmq__program_fail(
 		    "the rest stays parked, because the inbox cannot be asked: %s; run it again when"
 		    " the database answers; --force replays without that check",

@@ -167,8 +167,9 @@ static relmq__decision move_one(void *arg, relmq__msg *msg, const relmq__parked 
 
 	relmq_code code = relmq__parked_table_add(&w->table, msg, w->now->queue, &err);
 	if (code == RELMQ_OK) {
-		relmq__failure_note(&w->failures, msg, RELMQ__FAILURE_PARKED, w->now->queue,
-		    relmq__configured_inbox(w->settings, w->now->queue));
+		relmq__failure_note(&w->failures, msg,
+		    (relmq__failure){ relmq__configured_inbox(w->settings, w->now->queue), w->now->queue,
+		        .state = RELMQ__FAILURE_PARKED });
 		return RELMQ__DROP;
 	}
 

@@ -5,16 +5,17 @@
 
 #include "dlx/ladder/parked.h"
 #include "mq/fields.h"
+#include "records/message/replay.h"
 
 /* Headers that a copy loses. relmq writes its own again, and keeps the first destination in them. The broker's
  * headers must go: 3.x counts a client's x-death (4.x ignores it), and drops a message whose x-death shows a cycle.
  * CC and BCC would send more copies to the queues of the first publish. */
-static const char *const dropped[] = { "x-relmq-exchange", "x-relmq-routing-key", "x-relmq-queue", "x-relmq-replayed",
-	"x-relmq-attempt", "x-relmq-reason", "x-death", "x-first-death-exchange", "x-first-death-queue",
-	"x-first-death-reason", "x-last-death-exchange", "x-last-death-queue", "x-last-death-reason",
-	"x-delivery-count", "x-acquired-count", "CC", "BCC" };
+static const char *const dropped[] = { "x-relmq-exchange", "x-relmq-routing-key", "x-relmq-queue",
+	RELMQ__REPLAY_H_REPLAYED, RELMQ__REPLAY_H_MOVED, "x-relmq-attempt", "x-relmq-reason", "x-death",
+	"x-first-death-exchange", "x-first-death-queue", "x-first-death-reason", "x-last-death-exchange",
+	"x-last-death-queue", "x-last-death-reason", "x-delivery-count", "x-acquired-count", "CC", "BCC" };
 /* The first ORIGIN of `dropped` name the origin; the first OWN are relmq's. */
-enum { DROPPED = sizeof(dropped) / sizeof(dropped[0]), ORIGIN = 3, OWN = 6 };
+enum { DROPPED = sizeof(dropped) / sizeof(dropped[0]), ORIGIN = 3, OWN = 7 };
 
 /* The properties of the first publish must not expire the copy, route it elsewhere, or be checked against relmq's
  * account. They move into headers that handlers and people can read and that no broker obeys. */
@@ -74,7 +75,9 @@ bool relmq__ladder_to_parking(relmq__msg *m, const char *queue, unsigned attempt
 	added[ORIGIN] = relmq__entry_int("x-relmq-attempt", attempt);
 	added[ORIGIN + 1] = relmq__entry_text("x-relmq-reason", amqp_cstring_bytes(reason));
 
-	return neutralise(m) && relmq__msg_edit_headers(m, dropped, DROPPED, added, ORIGIN + 2) &&
+	/* The flags of a replay do not count for the next one. */
+	return neutralise(m) && relmq__replay_set_flags(m, (relmq__replay_flags){}) &&
+	    relmq__msg_edit_headers(m, dropped, DROPPED, added, ORIGIN + 2) &&
 	    address_to_queue(m, amqp_cstring_bytes(name));
 }
 
@@ -100,25 +103,56 @@ bool relmq__ladder_rewrites(const char *header)
 	return false;
 }
 
+/* Fills at most two headers in `added`, and returns their number. */
+static size_t describe_replay(const relmq__msg *m, const relmq__parked *what, amqp_table_entry_t *added)
+{
+	added[0] =
+	    (amqp_table_entry_t){ amqp_cstring_bytes(RELMQ__REPLAY_H_REPLAYED), { AMQP_FIELD_KIND_I32, { .i32 = 1 } } };
+	if (what->dead_lettered_s < 0 || relmq__msg_header(m, RELMQ__REPLAY_H_DEAD_LETTERED) != NULL)
+		return 1;
+
+	added[1] = relmq__entry_int(RELMQ__REPLAY_H_DEAD_LETTERED, what->dead_lettered_s);
+	return 2;
+}
+
+bool relmq__ladder_note_return(relmq__msg *m, const char *queue)
+{
+	static const char *const replaced[] = { RELMQ__REPLAY_H_REPLAYED, RELMQ__REPLAY_H_MOVED };
+	amqp_table_entry_t added[2];
+	relmq__parked what;
+	if (!relmq__parked_comes_back(m, queue))
+		return true;
+
+	relmq__parked_read(m, queue, &what);
+	return relmq__msg_edit_headers(m, replaced, 2, added, describe_replay(m, &what, added));
+}
+
 bool relmq__ladder_leave(relmq__msg *m, amqp_bytes_t exchange, amqp_bytes_t routing_key)
 {
 	relmq__parked what;
-	amqp_table_entry_t set[3] = { { amqp_cstring_bytes("x-relmq-replayed"),
-	    { AMQP_FIELD_KIND_I32, { .i32 = 1 } } } };
+	amqp_table_entry_t added[4];
 	relmq__parked_read(m, "", &what);
+	size_t count = describe_replay(m, &what, added);
 
 	/* The message's own two headers stay as they are: a routing key may contain a NUL. */
 	size_t kept = relmq__msg_header(m, "x-relmq-exchange") != NULL ? 2 : 0;
-	bool known = kept == 0 && what.exchange != NULL && what.routing_key != NULL;
-
-	set[1] = relmq__entry_text("x-relmq-exchange", amqp_cstring_bytes(known ? what.exchange : ""));
-	set[2] = relmq__entry_text("x-relmq-routing-key", amqp_cstring_bytes(known ? what.routing_key : ""));
-	if (!neutralise(m) || !relmq__msg_edit_headers(m, dropped + kept, DROPPED - kept, set, known ? 3 : 1))
+	if (kept == 0 && what.exchange != NULL && what.routing_key != NULL) {
+		added[count++] = relmq__entry_text("x-relmq-exchange", amqp_cstring_bytes(what.exchange));
+		added[count++] = relmq__entry_text("x-relmq-routing-key", amqp_cstring_bytes(what.routing_key));
+	}
+	if (!neutralise(m) || !relmq__msg_edit_headers(m, dropped + kept, DROPPED - kept, added, count))
 		return false;
 
 	m->exchange = relmq__msg_bytes(m, exchange.bytes, exchange.len);
 	m->routing_key = relmq__msg_bytes(m, routing_key.bytes, routing_key.len);
 	return m->exchange.bytes != NULL && m->routing_key.bytes != NULL;
+}
+
+bool relmq__ladder_move(relmq__msg *m, amqp_bytes_t queue)
+{
+	const amqp_table_entry_t moved = relmq__entry_int(RELMQ__REPLAY_H_MOVED, 1);
+	size_t count = relmq__is_replay(m) ? 0 : 1;
+	return relmq__ladder_leave(m, amqp_empty_bytes, queue) && relmq__msg_edit_headers(m, NULL, 0, &moved, count);
 }
 
 bool relmq__ladder_park_again(relmq__msg *m, amqp_bytes_t parking_queue)

@@ -81,6 +81,12 @@ amqp_bytes_t relmq__ladder_drop_longest_header(relmq__msg *m);
 bool relmq__ladder_rewrites(const char *header);
 /** Prepares a parked message for a replay. The id and the first destination stay; the counters are reset. */
 bool relmq__ladder_leave(relmq__msg *m, amqp_bytes_t exchange, amqp_bytes_t routing_key);
+/** Likewise for a message that was not parked, and goes from one work queue to another. It counts as no replay, unless
+ *  it is one already. */
+bool relmq__ladder_move(relmq__msg *m, amqp_bytes_t queue);
+/** For a message that the work queue `queue` has delivered: if it is a dead letter that has come back without relmq, as
+ *  by a Shovel, marks it as a replay. False: out of memory. */
+bool relmq__ladder_note_return(relmq__msg *m, const char *queue);
 /** Addresses a message that was parked before to a parking queue. The headers about its failure stay. */
 bool relmq__ladder_park_again(relmq__msg *m, amqp_bytes_t parking_queue);
 

@@ -6,6 +6,8 @@
 
 #include "mq/fields.h"
 #include "records/message/conflict.h"
+#include "records/message/replay.h"
+#include "records/queues/ladder_names.h"
 #include "json/write.h"
 
 static const char *text(amqp_bytes_t bytes)
@@ -88,6 +90,38 @@ static int64_t age_of(const relmq__msg *msg)
 	return now_s > created_s ? now_s - created_s : 0;
 }
 
+/* A message that has left the parking queue by a time-to-live was parked before that. */
+static int64_t dead_lettered_at(const relmq__msg *msg, const amqp_array_t *deaths)
+{
+	enum { LAST_TIMESTAMP = INT32_MAX };
+	int64_t at_s = relmq__msg_header_int(msg, RELMQ__REPLAY_H_DEAD_LETTERED, -1);
+
+	for (int i = 0; at_s < 0 && deaths != NULL && i < deaths->num_entries; i++) {
+		const char *queue = death_text(&deaths->entries[i], "queue");
+		const amqp_field_value_t *time = death_field(&deaths->entries[i], "time");
+		if (queue != NULL && time != NULL && time->kind == AMQP_FIELD_KIND_TIMESTAMP &&
+		    !relmq__ladder_is_parked_name(queue))
+			at_s = (int64_t) time->value.u64;
+	}
+	return at_s >= 0 && at_s < LAST_TIMESTAMP ? at_s : -1;
+}
+
+/* Any other queue in x-death is a retry tier of 0.7.0, or one whose dead letters are this queue's ordinary input. */
+bool relmq__parked_comes_back(const relmq__msg *msg, const char *queue)
+{
+	const amqp_array_t *deaths = deaths_of(msg);
+	if (deaths == NULL)
+		return relmq__msg_header(msg, "x-relmq-reason") != NULL;
+
+	const char *left = death_text(&deaths->entries[0], "queue");
+	if (left == NULL || strncmp(left, queue, strlen(queue)) != 0)
+		return false;
+
+	const char *suffix = left + strlen(queue);
+	bool is_partition = strncmp(suffix, ".p", 2) == 0 && suffix[2] >= '0' && suffix[2] <= '9';
+	return suffix[0] == '\0' || is_partition || relmq__ladder_is_parked_name(suffix);
+}
+
 void relmq__parked_read(const relmq__msg *msg, const char *work_queue, relmq__parked *out)
 {
 	const amqp_basic_properties_t *p = &msg->props;
@@ -102,6 +136,7 @@ void relmq__parked_read(const relmq__msg *msg, const char *work_queue, relmq__pa
 	out->is_conflict = relmq__conflict_stays_parked(msg);
 	out->attempts = relmq__msg_header_int(msg, "x-relmq-attempt", 1);
 	out->age_s = age_of(msg);
+	out->dead_lettered_s = dead_lettered_at(msg, deaths);
 	read_origin(msg, deaths, out);
 }
 

@@ -16,10 +16,14 @@ typedef struct relmq__parked {
 	const char *reason;
 	bool is_conflict; /* and no replay was forced since */
 	int64_t attempts;
-	int64_t age_s; /* since the row was written, by this machine's clock; -1: unknown */
+	int64_t age_s;           /* since the row was written, by this machine's clock; -1: unknown */
+	int64_t dead_lettered_s; /* when the broker first parked the message, since 1970; -1: it has not */
 } relmq__parked;
 
 void relmq__parked_read(const relmq__msg *msg, const char *work_queue, relmq__parked *out);
+/** For a message that the work queue `queue` has delivered: whether it has the headers of a parked message, as after a
+ *  Shovel from the parking queue. */
+bool relmq__parked_comes_back(const relmq__msg *msg, const char *queue);
 /** Appends `m` as members of a JSON object, without the braces. */
 void relmq__parked_members(relmq__buf *out, const relmq__parked *m);
 

@@ -6,11 +6,12 @@
 #include "base/error.h"
 #include "base/fit.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "dlx/operate/catalog.h"
 #include "dlx/operate/mover.h"
-#include "dlx/operate/risk.h"
 #include "dlx/parking/decided.h"
 #include "dlx/parking/resend.h"
+#include "dlx/risk/risk.h"
 #include "dlx/table/parked_json.h"
 #include "dlx/table/row_walk.h"
 
@@ -24,8 +25,9 @@ static relmq__edit edit_of(const relmq__action *a)
 typedef struct parked_search {
 	relmq__selection *selection;
 	const relmq__action *action;
-	relmq__risk_facts facts;        /* empty for a drop */
-	uint64_t at_risk[RELMQ__RISKS]; /* counts the chosen messages */
+	relmq__risk_facts facts; /* empty for a drop */
+	int64_t search_after_us; /* from when the inbox must be searched for these messages; INT64_MAX: not at all */
+	uint64_t at_risk[RELMQ__RISKS]; /* counts the messages that stay parked */
 	relmq__error edit;              /* why the edit cannot be made */
 } parked_search;
 
@@ -51,16 +53,59 @@ static void try_edit(parked_search *c, const relmq__found *m)
 	relmq__buf_free(&what);
 }
 
+static relmq__dead_letter letter_of(const parked_search *c, const relmq__found *m)
+{
+	bool has_only_row = m->written_s < 0 && m->born_us > 0;
+	return (relmq__dead_letter){ .id = amqp_cstring_bytes(m->parts[RELMQ__FOUND_ID].bytes),
+		.order_hash = relmq__risk_order_hash(&c->facts, m->parts[RELMQ__FOUND_KEY].bytes),
+		.written_s = has_only_row ? (int64_t) (m->born_us / 1'000'000) : m->written_s,
+		.dead_lettered_s = m->dead_lettered_s,
+		.is_conflict = m->is_conflict };
+}
+
+static void note_needed_search(void *arg, const char *queue, const relmq__found *m)
+{
+	parked_search *c = arg;
+	(void) queue;
+	const relmq__dead_letter letter = letter_of(c, m);
+	const relmq__overtaking order = relmq__overtaking_of(&c->facts.order, &letter);
+	if (order.needs_search)
+		c->search_after_us = relmq__min(c->search_after_us, order.parked_us);
+}
+
+/* The session is busy while a search offers its messages. So a search of its own first finds out what they need. */
+static relmq_code read_facts(
+    relmq__catalog *catalog, relmq__db *db, relmq__search search, parked_search *c, relmq__error *err)
+{
+	search.found = note_needed_search;
+	search.whole = false;
+	c->search_after_us = INT64_MAX;
+
+	relmq_code code = relmq__risk_read(&c->facts, db, relmq__catalog_settings(catalog), search.queue, false, err);
+	if (code == RELMQ_OK)
+		code = relmq__catalog_search(catalog, db, &search, err);
+	if (code == RELMQ_OK && c->search_after_us != INT64_MAX)
+		code = relmq__overtaking_search_inbox(&c->facts.order, db, c->facts.consumer, c->search_after_us, err);
+	return code;
+}
+
+/* The page cannot overrule a risk, because the effects must first be checked outside relmq. */
 static void choose_one(void *arg, const char *queue, const relmq__found *m)
 {
 	parked_search *c = arg;
 	(void) queue;
+	if (c->action->kind != RELMQ__ACT_DROP) {
+		const relmq__dead_letter letter = letter_of(c, m);
+		const relmq__overtaking order = relmq__overtaking_of(&c->facts.order, &letter);
+		relmq__risk risk = relmq__risk_of(&c->facts, &letter, &order, (relmq__replay_flags){});
+		c->at_risk[risk]++;
+		if (risk != RELMQ__RISK_NONE)
+			return;
+	}
+
 	if (!relmq__selection_offer(c->selection, (relmq__chosen){ m->handle, m->size, m->born_us },
 	        m->parts[RELMQ__FOUND_ID].bytes, m->parts[RELMQ__FOUND_REASON].bytes))
 		return;
-
-	const char *id = m->parts[RELMQ__FOUND_ID].bytes;
-	c->at_risk[relmq__risk_of(&c->facts, id, m->is_conflict, m->written_s, m->born_us)]++;
 	if (c->action->kind == RELMQ__ACT_EDIT && c->selection->found.count == 1)
 		try_edit(c, m);
 }
@@ -76,20 +121,27 @@ static relmq_code check_broker(const relmq__catalog *catalog, relmq__db *db, rel
 	return code;
 }
 
-/* The page cannot overrule this refusal, because the effects must first be checked outside relmq. */
-static relmq_code check_risks(const parked_search *c, relmq__error *err)
+/* Says how many messages stay parked, and names one of their risks. Leaves `why` as it is if there is none. */
+static void describe_risks(const parked_search *c, relmq__error *why)
 {
-	for (relmq__risk risk = RELMQ__RISK_FORGOTTEN; risk < RELMQ__RISKS; risk++)
-		if (c->at_risk[risk] > 0)
-			return relmq__fail(err, RELMQ_EINVAL, 0, "%llu message(s) need relmq parked replay --force: %s",
-			    (unsigned long long) c->at_risk[risk], relmq__risk_text(risk));
-	return RELMQ_OK;
+	uint64_t count = 0;
+	relmq__risk commonest = RELMQ__RISK_FORGOTTEN;
+	for (relmq__risk risk = RELMQ__RISK_FORGOTTEN; risk < RELMQ__RISKS; risk++) {
+		count += c->at_risk[risk];
+		if (c->at_risk[risk] > c->at_risk[commonest])
+			commonest = risk;
+	}
+
+	if (count > 0)
+		(void) relmq__fail(why, RELMQ_EINVAL, 0,
+		    "%llu message(s) stay parked; %llu need relmq parked replay %s: %s", (unsigned long long) count,
+		    (unsigned long long) c->at_risk[commonest], relmq__risk_flag(commonest),
+		    relmq__risk_text(commonest));
 }
 
 relmq_code relmq__catalog_choose(
     relmq__catalog *catalog, relmq__db *db, const relmq__action *a, relmq__selection *selection, relmq__error *err)
 {
-	const relmq__settings *settings = relmq__catalog_settings(catalog);
 	bool edits = a->kind == RELMQ__ACT_EDIT;
 	parked_search c = { selection, a, .edit = {} };
 	relmq__search s = { a->queue, .handles = a->items, .handle_count = a->item_count, .whole = edits,
@@ -104,13 +156,15 @@ relmq_code relmq__catalog_choose(
 
 	relmq_code code = a->kind == RELMQ__ACT_DROP ? RELMQ_OK : check_broker(catalog, db, err);
 	if (code == RELMQ_OK && a->kind != RELMQ__ACT_DROP)
-		code = relmq__risk_read(&c.facts, db, settings, a->queue, false, err);
+		code = read_facts(catalog, db, s, &c, err);
 	if (code == RELMQ_OK)
 		code = relmq__catalog_search(catalog, db, &s, err);
 	relmq__risk_free(&c.facts);
 
-	if (code == RELMQ_OK)
-		code = check_risks(&c, err);
+	relmq__error risks = {};
+	describe_risks(&c, &risks);
+	if (code == RELMQ_OK && risks.code != RELMQ_OK && selection->found.count == 0)
+		return relmq__fail(err, risks.code, 0, "%s", risks.text);
 	if (code == RELMQ_OK && c.edit.code != RELMQ_OK)
 		return relmq__fail(err, c.edit.code, 0, "%s", c.edit.text);
 
@@ -120,8 +174,9 @@ relmq_code relmq__catalog_choose(
 	if (s.last_touch < selection->found.last_touch)
 		selection->found.last_touch = s.last_touch;
 
-	if (p != NULL && s.note[0] != '\0')
-		(void) relmq__fit_text(p->warning, sizeof(p->warning), "%s", s.note);
+	const char *between = risks.code != RELMQ_OK && s.note[0] != '\0' ? "; " : "";
+	if (p != NULL)
+		(void) relmq__fit_text(p->warning, sizeof(p->warning), "%s%s%s", risks.text, between, s.note);
 	return code;
 }
 

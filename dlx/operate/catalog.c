@@ -151,7 +151,7 @@ static void offer_row(const run *r, MYSQL_ROW row, const unsigned long *lengths)
 	relmq__found m = { strtoull(row[R_ID], NULL, 10), relmq__found_group(row[RELMQ__FOUND_REASON]),
 		strtoull(row[R_SIZE], NULL, 10), strtoll(row[R_ATTEMPTS], NULL, 10),
 		.written_s = strtoll(row[R_WRITTEN], NULL, 10), .born_us = strtoull(row[R_BORN], NULL, 10),
-		.is_conflict = relmq__field_number(row[R_IS_CONFLICT]) != 0 };
+		.is_conflict = relmq__field_number(row[R_IS_CONFLICT]) != 0, .dead_lettered_s = -1 };
 	for (int i = 0; i < RELMQ__FOUND_PARTS; i++)
 		m.parts[i] = (relmq__part){ row[i] != NULL ? row[i] : "", lengths[i] };
 

@@ -63,7 +63,7 @@ static relmq__decision copy_one(void *arg, relmq__msg *msg, const relmq__parked 
 	size_t body_max = c->bytes < c->bytes_max / 2 ? RELMQ__FOUND_BODY_MAX : SHORT_BODY;
 	relmq__found m = { relmq__decided_hash(msg, what) | RELMQ__NO_ROW, relmq__found_group(what->reason),
 		msg->body.len, what->attempts, .written_s = what->age_s >= 0 ? (int64_t) time(NULL) - what->age_s : -1,
-		.offset = c->bytes, .is_conflict = what->is_conflict };
+		.offset = c->bytes, .is_conflict = what->is_conflict, .dead_lettered_s = what->dead_lettered_s };
 
 	c->full = c->count == RELMQ__FOUND_MAX || c->bytes >= c->bytes_max;
 	if (c->full)

@@ -29,6 +29,7 @@ typedef struct relmq__found { /* a parked message, in a copy or in the table */
 	uint64_t born_us;                      /* when the row of message_parked was created: see db/list.h */
 	uint64_t offset;                       /* of the message in the file of a queue's copy */
 	bool is_conflict;                      /* see ladder/parked.h */
+	int64_t dead_lettered_s;               /* likewise; -1 for a row */
 } relmq__found;
 
 typedef struct relmq__queue_copy {    /* all zero: no copy exists */

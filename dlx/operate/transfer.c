@@ -38,9 +38,12 @@ static void on_wait(void *transfer)
 
 static relmq_code open_resend(relmq__transfer *t, relmq__resend *r, bool parks, relmq__error *err)
 {
-	*r = (relmq__resend){
-		.settings = t->broker, .parks = parks, .arrived = on_arrival, .meanwhile = on_wait, .arg = t
-	};
+	*r = (relmq__resend){ .settings = t->broker,
+		.parks = parks,
+		.moves = !parks,
+		.arrived = on_arrival,
+		.meanwhile = on_wait,
+		.arg = t };
 	if (t->settings != NULL)
 		relmq__resend_through(r, t->settings, t->db);
 	return relmq__resend_init(r) ? RELMQ_OK : relmq__fail_nomem(err);

@@ -18,6 +18,7 @@
 #include "mq/encode.h"
 #include "mq/fields.h"
 #include "records/message/inbox.h"
+#include "records/message/replay.h"
 #include "records/message/source.h"
 #include "records/waiting/deferred_row.h"
 #include "records/waiting/deferred_table.h"
@@ -32,6 +33,7 @@ typedef struct moving {
 	bool parks;
 	relmq__parked_table table;
 	relmq__buf failures; /* the rows of `table`, for message_failure */
+	unsigned parked;     /* counts the messages in `failures` */
 	relmq__buf ids;      /* of the messages that the open transaction has changed, each with a NUL */
 } moving;
 
@@ -53,6 +55,7 @@ static void record(moving *m, bool happened)
 	relmq__buf_reset(&m->ids);
 	relmq__buf_reset(&m->table.sql);
 	relmq__buf_free(&m->failures);
+	m->parked = 0;
 }
 
 static bool is_stopped(const relmq__waiting_queue *q)
@@ -124,6 +127,14 @@ typedef struct list { /* the list whose first row the transaction has locked */
 	bool leased;       /* or a row is in an open call: a replay would reverse the rows if later ones went first */
 } list;
 
+/* The hash of the key that consumers must watch once the message is parked. */
+static uint64_t key_to_watch(const list *l, const relmq__msg *msg)
+{
+	amqp_bytes_t key =
+	    relmq__bytes_are(l->name, RELMQ__WHOLE_QUEUE) ? l->name : relmq__msg_header_bytes(msg, "x-relmq-key");
+	return relmq__business_key_hash(key.bytes, key.len);
+}
+
 /* Asks whether the message will hold its key: its queue has "on_park": "hold_key", and it is first in that key's
  * list. */
 static relmq_code will_hold_key(
@@ -169,6 +180,8 @@ static relmq_code park_row(
 	    memcmp(row[KEY], l->key, key_len) != 0)
 		return code;
 
+	const relmq__failure failure = { m->q->inbox, m->q->queue, .state = RELMQ__FAILURE_PARKED,
+		.order_hash = key_to_watch(l, msg), .parked_before = m->parked++, .is_replay = relmq__is_replay(msg) };
 	bool holds = false;
 	code = will_hold_key(m, l, c->handle, msg, &holds, err);
 	if (code == RELMQ_OK && holds)
@@ -177,7 +190,7 @@ static relmq_code park_row(
 		code = park(m, msg, relmq__field_number(row[ATTEMPTS]), row[REASON], err);
 
 	note(m, row[ID]);
-	relmq__failure_note(&m->failures, msg, RELMQ__FAILURE_PARKED, m->q->queue, m->q->inbox);
+	relmq__failure_note(&m->failures, msg, failure);
 	return code == RELMQ_OK && !holds ? relmq__deferred_table_delete(m->q->db, c->handle, err) : code;
 }
 

@@ -255,12 +255,20 @@ static relmq_code send_in_turn(relmq__resend *r, sent *s, relmq__error *err)
 	return code;
 }
 
+static bool readdress(const relmq__resend *r, relmq__msg *msg, const relmq__address *to)
+{
+	if (r->parks)
+		return relmq__ladder_park_again(msg, to->routing_key);
+	if (r->moves)
+		return relmq__ladder_move(msg, to->routing_key);
+	return relmq__ladder_leave(msg, to->exchange, to->routing_key);
+}
+
 relmq_code relmq__resend_one(
     relmq__resend *r, relmq__msg *msg, uint64_t tag, const relmq__address *to, relmq__error *err)
 {
 	sent *s = calloc(1, sizeof(*s));
-	bool ok = r->parks ? relmq__ladder_park_again(msg, to->routing_key)
-	                   : relmq__ladder_leave(msg, to->exchange, to->routing_key);
+	bool ok = readdress(r, msg, to);
 	if (s == NULL || !ok) {
 		relmq__msg_free(msg);
 		free(s);

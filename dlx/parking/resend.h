@@ -34,6 +34,7 @@ typedef struct relmq__resend {
 	/* set by the owner before relmq__resend_init() */
 	const relmq__rabbitmq_settings *settings; /* or call relmq__resend_through() instead */
 	bool parks; /* the messages go into parking queues, and keep their failure headers */
+	bool moves; /* unless `parks`: the messages come from another work queue, and were not parked */
 	relmq__rate rate;
 	const volatile sig_atomic_t *stop; /* NULL: no signal stops the resend */
 	/** The broker has confirmed the message that was handed over with `tag`. */

@@ -20,21 +20,22 @@ enum {
 	LIST_MS = 5000
 };
 
-void relmq__failure_note(
-    relmq__buf *rows, const relmq__msg *msg, relmq__failure_state state, const char *queue, const char *inbox)
+void relmq__failure_note(relmq__buf *rows, const relmq__msg *msg, relmq__failure f)
 {
 	relmq__parked what;
 	char reason[RELMQ_REASON_SIZE]; /* the column's length */
 	if ((msg->props._flags & AMQP_BASIC_MESSAGE_ID_FLAG) == 0)
 		return;
 
-	relmq__parked_read(msg, queue, &what);
+	relmq__parked_read(msg, f.queue, &what);
 	relmq__report_copy_text(reason, sizeof(reason), what.reason);
-	relmq__failure_add_moved(rows,
-	    &(relmq__failure){ inbox, queue, reason, msg->props.message_id, amqp_cstring_bytes(what.key),
-	        .attempt = what.attempts > 0 ? (unsigned) what.attempts : 0, .state = state,
-	        .created_us = relmq__msg_header_int(msg, "x-relmq-created-us", 0),
-	        .payload_hash = relmq__payload_hash(msg->body.bytes, msg->body.len) });
+	f.reason = reason;
+	f.id = msg->props.message_id;
+	f.key = amqp_cstring_bytes(what.key);
+	f.attempt = what.attempts > 0 ? (unsigned) what.attempts : 0;
+	f.created_us = relmq__msg_header_int(msg, "x-relmq-created-us", 0);
+	f.payload_hash = relmq__payload_hash(msg->body.bytes, msg->body.len);
+	relmq__failure_add_moved(rows, &f);
 }
 
 const char *relmq__configured_inbox(const relmq__settings *s, const char *queue)
@@ -64,7 +65,8 @@ void relmq__failure_updates_add(relmq__failure_updates *m, amqp_bytes_t queue, c
 
 	char name[RELMQ__QUEUE_NAME_SIZE];
 	(void) snprintf(name, sizeof(name), "%.*s", RELMQ__BYTES(queue));
-	relmq__failure_note(&m->rows, msg, m->state, name, relmq__configured_inbox(m->settings, name));
+	relmq__failure_note(
+	    &m->rows, msg, (relmq__failure){ relmq__configured_inbox(m->settings, name), name, .state = m->state });
 }
 
 /* Marks the listed messages, except those that failed again after the command's start. That start is converted to the

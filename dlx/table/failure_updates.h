@@ -20,10 +20,9 @@ typedef struct relmq__failure_updates {
 } relmq__failure_updates;
 
 /** Adds a message to `rows`, for relmq__failure_write_moved(). Without that row, a consumer would run the next copy of
- *  a parked message, and `relmq resend` might send a dropped one. `inbox` is the work queue's name in the inbox; NULL:
- *  not known. No I/O. */
-void relmq__failure_note(
-    relmq__buf *rows, const relmq__msg *msg, relmq__failure_state state, const char *queue, const char *inbox);
+ *  a parked message, and `relmq resend` might send a dropped one. `f` has what the message does not say: the
+ *  state, the queue, its name in the inbox or NULL, and perhaps the key to watch. No I/O. */
+void relmq__failure_note(relmq__buf *rows, const relmq__msg *msg, relmq__failure f);
 /** The name in the inbox that the configuration gives a work queue, or NULL. */
 const char *relmq__configured_inbox(const relmq__settings *s, const char *queue);
 

@@ -1,13 +1,9 @@
 /* dlx/table/row_replay.c - passes leased rows to one resend until no row is due. */
 #include "dlx/table/row_replay.h"
 
-#include <string.h>
-
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
-#include "dlx/ladder/parked.h"
-#include "records/queues/retention.h"
 
 enum { ALARM_MS = 5000 }; /* a replay that the broker blocks for so long is put off */
 
@@ -51,28 +47,6 @@ static void log_replayed(relmq__row_replay *r)
 		LOG_INFO(subject, "%llu message(s) of message_parked replayed",
 		    (unsigned long long) (r->replayed - r->logged));
 	r->logged = r->replayed;
-}
-
-/* Messages stay longer in the table than in a queue, so the inbox may have forgotten them. */
-static void warn_of_forgotten(const relmq__row_replay *r, const relmq__parked_row *rows, size_t count)
-{
-	size_t forgotten = 0;
-	relmq__retention kept = { 0 };
-
-	for (size_t i = 0; i < count; i++) {
-		relmq__parked what;
-		if (i == 0 || strcmp(rows[i].queue, rows[i - 1].queue) != 0)
-			(void) relmq__retention_read(
-			    r->table->db, r->settings, rows[i].queue, &kept, &(relmq__error){ 0 });
-		relmq__parked_read(rows[i].msg, rows[i].queue, &what);
-		forgotten += kept.ms > 0 && what.age_s > kept.ms / 1000;
-	}
-
-	if (forgotten > 0)
-		LOG_WARN(subject,
-		    "%zu message(s) to be replayed are older than consumer.inbox_retention: if one had"
-		    " its effect before it was parked, it has it again",
-		    forgotten);
 }
 
 static relmq_code find_placeholders(
@@ -147,7 +121,6 @@ static relmq_code send_all(relmq__row_replay *r, relmq__parked_row *rows, size_t
 		relmq__msg_free(rows[--count].msg);
 
 	while (code == RELMQ_OK && count > 0) {
-		warn_of_forgotten(r, rows, count);
 		goes_on = send_rows(r, rows, count, &why) == RELMQ_OK;
 		count = 0;
 		code = mark_replayed(r, err);

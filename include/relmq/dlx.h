@@ -50,7 +50,8 @@ typedef struct relmq_parked relmq_parked;
 /** The decision about one parked message. RELMQ_KEEP is 0, so a function that forgets to choose changes nothing. */
 typedef enum relmq_fate {
 	RELMQ_KEEP = 0,   /**< the message stays parked */
-	RELMQ_REPLAY = 1, /**< the message returns to its work queue, with the same id and its attempts reset */
+	RELMQ_REPLAY = 1, /**< the message returns to its work queue, with the same id and its attempts reset. The
+	                   *   consumer parks it again if it could repeat an effect, or undo a later one. */
 	RELMQ_DROP = 2,   /**< the message is deleted soon after the function returns */
 	RELMQ_ENOUGH = 3  /**< this message and all later ones stay parked, and relmq_dlx_each() returns */
 } relmq_fate;

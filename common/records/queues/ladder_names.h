@@ -3,6 +3,7 @@
 #define RELMQ_RECORDS_QUEUES_LADDER_NAMES_H
 
 #include <stdio.h>
+#include <string.h>
 
 #include "settings/values.h"
 
@@ -17,6 +18,12 @@ static inline void relmq__ladder_tier_name(char out[RELMQ__QUEUE_NAME_SIZE], con
 static inline void relmq__ladder_parked_name(char out[RELMQ__QUEUE_NAME_SIZE], const char *queue)
 {
 	(void) snprintf(out, RELMQ__QUEUE_NAME_SIZE, "%.248s.parked", queue);
+}
+
+static inline bool relmq__ladder_is_parked_name(const char *name)
+{
+	const char *suffix = strrchr(name, '.');
+	return suffix != NULL && strcmp(suffix, ".parked") == 0;
 }
 
 static inline void relmq__partition_name(char out[RELMQ__QUEUE_NAME_SIZE], const char *queue, unsigned partition)

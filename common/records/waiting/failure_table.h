@@ -1,6 +1,6 @@
 /* records/waiting/failure_table.h - the statements that change message_failure. Consumers write the rows, and so does
- * each command that parks or drops a message. `relmq parked` updates them, and `relmq trace` reads them. Without the
- * table, messages are delivered all the same. */
+ * each command that parks or drops a message. `relmq parked` updates them, and `relmq trace` reads them.
+ * overtaking.h has the statements that keep the order of a dead letter's key. */
 #ifndef RELMQ_RECORDS_WAITING_FAILURE_TABLE_H
 #define RELMQ_RECORDS_WAITING_FAILURE_TABLE_H
 
@@ -29,14 +29,20 @@ typedef enum relmq__failure_state {
 /* A consumer's list of parked ids is at most so old when it runs a message. */
 enum { RELMQ__PARKED_IDS_MS = 250 };
 
+/* The earliest TIMESTAMP, as the parked_at of a replay whose parking has no known time. */
+constexpr int64_t RELMQ__PARKED_LONG_AGO_US = 1'000'000;
+
 typedef struct relmq__failure {
 	const char *consumer, *queue, *reason;
 	amqp_bytes_t id, key;
 	unsigned attempt;
 	relmq__failure_state state;
-	int64_t delay_ms;      /* until the next attempt; 0 for a parked message */
-	int64_t created_us;    /* tells this copy of the message from others; 0: not known */
-	uint64_t payload_hash; /* 0: not known */
+	int64_t delay_ms;       /* until the next attempt; 0 for a parked message */
+	int64_t created_us;     /* tells this copy of the message from others; 0: not known */
+	uint64_t payload_hash;  /* 0: not known */
+	uint64_t order_hash;    /* not 0: the message is parked now, and its key is watched: see overtaking.h */
+	unsigned parked_before; /* with order_hash: how many messages the same transaction has parked before */
+	bool is_replay;         /* it was parked before this failure */
 } relmq__failure;
 
 /* A list of messages whose rows get a new state together. A zeroed struct is an empty list. */
@@ -57,6 +63,8 @@ void relmq__failure_list_free(relmq__failure_list *list);
  *  have failed again since `at`. The list must not be empty. */
 [[nodiscard]] relmq_code relmq__failure_move(
     relmq__db *db, const relmq__failure_list *list, relmq__failure_state to, const char *at, relmq__error *err);
+/** Ends the watch for the listed messages, whose replays are done. The list must not be empty. */
+[[nodiscard]] relmq_code relmq__failure_unwatch(relmq__db *db, const relmq__failure_list *list, relmq__error *err);
 /** Gives rows of a queue that is removed to `heir`, whose name in the inbox is `inbox`: those of its parked messages,
  *  and all others if both queues have that name. A message that awaited its retry counts as replayed. */
 [[nodiscard]] relmq_code relmq__failures_hand_over(
@@ -72,6 +80,8 @@ void relmq__failure_add_moved(relmq__buf *rows, const relmq__failure *f);
 /** Deletes the rows of a queue that is removed. */
 [[nodiscard]] relmq_code relmq__failures_delete(relmq__db *db, const char *queue, relmq__error *err);
 
+/** Appends the word SELECT, for a statement that waits at most a second for a locked table. */
+void relmq__failure_begin_select(const relmq__db *db, relmq__buf *sql);
 /** Reads which copy has failed last, for each id in `ids` whose failed copy is parked, still awaits its retry, or was
  *  dropped. `ids` is a list (db/list.h) of a number, an id, and 1 if only a row of
  *  message_parked counts. Each result row has the number, created_us, payload_hash, the work queue if its parking queue
@@ -82,11 +92,12 @@ void relmq__failure_add_moved(relmq__buf *rows, const relmq__failure *f);
 /** Reads whether the message has a row, in any state. Waits at most a second for a locked table. */
 [[nodiscard]] relmq_code relmq__failure_exists(
     relmq__db *db, const char *consumer, amqp_bytes_t id, bool *exists, relmq__error *err);
-/** Reads the ids of up to `most` parked messages of the queue, each with NULL. A further row has NULL, and the time at
- *  which a message of the queue was last dropped, in microseconds since 1970. Waits at most a second for a locked
- *  table. */
+enum { RELMQ__PARKED_ID, RELMQ__PARKED_ORDER_HASH, RELMQ__PARKED_LAST_DROP_US };
+/** Reads up to `most` ids of the queue's parked messages, up to `most` hashes of its watched keys, and the time at which
+ *  a message of the queue was last dropped, in microseconds since 1970. Each row has one of these, and NULL in the other
+ *  columns. Waits at most a second for a locked table. */
 [[nodiscard]] relmq_code relmq__failure_read_parked(
-    relmq__db *db, const char *queue, int most, MYSQL_RES **rows, relmq__error *err);
+    relmq__db *db, const char *queue, const char *consumer, int most, MYSQL_RES **rows, relmq__error *err);
 /** Counts, up to `most`, the messages that should be in the queue's parking queue by now. */
 [[nodiscard]] relmq_code relmq__failure_count_parked(
     relmq__db *db, const char *queue, int64_t most, int64_t *count, relmq__error *err);

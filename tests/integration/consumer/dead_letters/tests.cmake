@@ -1,3 +1,8 @@
 # What a failure costs, and parked messages that hold their keys, seen from outside.
 relmq_python_test(integration.by_cause test_by_cause SERVERS)
 relmq_python_test(integration.on_park test_on_park SERVERS TIMEOUT 900)
+relmq_python_test(integration.replays test_replays.Sql test_replays.SqlBatches test_replays.Procedure
+    test_replays.Plugin test_replays.Http test_replays.ExecConcurrent test_replays.Partitions test_replays.InTheBroker
+    SERVERS)
+relmq_python_test(integration.replays_no_broker test_replays.SqlBatchesWithoutBroker test_replays.HttpWithoutBroker
+    test_replays.Watching SERVERS)

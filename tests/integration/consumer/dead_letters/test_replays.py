@@ -1,0 +1,371 @@
+"""A replay is judged by the consumer, whoever has sent it, and the commands give the same verdict beforehand."""
+
+import json
+import time
+
+from tests.integration.admin.trace.actions.actions import ACT
+from tests.integration.consumer.once_per.orders import (ByExec, ByHttp, InPlugin, InProcedure, InSql, InSqlBatches,
+                                                        Orders, message)
+from tests.rig import gate, manage, quick
+
+EFFECTS = "SELECT GROUP_CONCAT(msg_id ORDER BY seq) FROM effects"
+WATCHED = "SELECT COUNT(order_hash) FROM message_failure"
+OVERTAKEN = "a later message of the same key has taken effect"
+UNKNOWN = "cannot tell whether a later message"
+
+
+def good(msg_id, key="price"):
+    return message(msg_id, 42, key=key)
+
+
+def bad(msg_id, key="price"):
+    """Fails until mend()."""
+    return message(msg_id, 42, gate="missing", key=key)
+
+
+class Replays(Orders):
+    once_per = compare = None
+
+    def begin(self, **keys):
+        self.use(**keys)
+        return self.consumer()
+
+    def mend(self):
+        self.sql("INSERT INTO gates VALUES ('missing')")
+
+    def replay(self, *options, status=0, **more):
+        return self.call("relmq", "parked", "replay", "--queue", "orders", "--yes", *options, status=status, **more)
+
+    def replay_by_sql(self, *ids):
+        """No command judges such a replay."""
+        watch = self.start("relmq", "parked", "watch")
+        for msg_id in ids:
+            row = self.until(lambda msg_id=msg_id: self.sql(
+                "SELECT id FROM message_parked WHERE msg_id = %s AND replayed_at IS NULL", msg_id))
+            self.sql(f"UPDATE message_parked SET replay_at = NOW() WHERE id = {row}")
+            self.until_sql(f"SELECT replayed_at IS NOT NULL FROM message_parked WHERE id = {row}", 1)
+        self.stop(watch)
+
+    def until_refused(self, msg_id, why):
+        self.until(lambda: "its replay is refused" in self.parked().get(msg_id, ""))
+        self.assertIn(why, self.parked()[msg_id])
+
+    def forget_the_watch(self):
+        """Leaves the rows as 0.7.0 writes them."""
+        self.sql("UPDATE message_failure SET parked_at = NULL, order_hash = NULL, followed_by = NULL, overtaken_by = NULL")
+
+
+class AnyHandler:
+    def test_an_old_version_stays_parked_until_it_may_run_out_of_order(self):
+        self.begin()
+        self.run_each(bad("v3"), bad("other", key="other"), good("v4"))
+        self.mend()
+
+        said = self.replay(status=1)
+        self.assertIn(f"1 message(s) stay: {OVERTAKEN}", said)
+        self.assertIn("--out-of-order replays them", said)
+        self.until_sql(EFFECTS, "v4,other")
+        self.replay("--force", status=1)
+
+        self.replay_by_sql("v3")
+        self.until_refused("v3", OVERTAKEN)
+        self.assertEqual(self.sql(EFFECTS), "v4,other")
+
+        self.replay("--out-of-order")
+        self.until_sql(EFFECTS, "v4,other,v3")
+        self.until_sql(WATCHED, 0)
+
+    def test_the_dead_letters_of_a_key_need_no_flag_in_their_order(self):
+        self.use()
+        self.write(good("v1"), *(bad(f"v{n}") for n in range(2, 8)))
+        self.consumer()
+        self.until(lambda: len(self.parked()), 6)
+        self.write(good("v1"))  # a late copy of an earlier message overtakes nothing
+        self.until(lambda: self.counted("duplicates"), 1)
+
+        self.mend()
+        self.replay()
+        self.until_sql(EFFECTS, "v1,v2,v3,v4,v5,v6,v7")
+
+    def test_a_replay_overtakes_only_the_dead_letters_before_it(self):
+        self.begin()
+        self.run_each(bad("v1"), bad("v2"), bad("v3"))
+        self.mend()
+        self.replay("v2")
+        self.until_done(1)
+
+        self.assertIn("stays parked  v1", self.replay(status=1))
+        self.until_sql(EFFECTS, "v2,v3")
+        self.assertEqual(list(self.parked()), ["v1"])
+
+    def test_a_later_message_that_still_waits_at_the_replay_comes_first(self):
+        consumer = self.begin()
+        self.run_each(bad("v3"))
+        self.stop(consumer)
+        self.mend()
+        self.write(good("v4"), good("v5"))
+
+        self.replay()
+        self.consumer()
+        self.until_refused("v3", OVERTAKEN)
+        self.assertEqual(self.sql(EFFECTS), "v4,v5")
+
+
+class NoBroker:
+    servers = ("mysql",)
+
+
+class Sql(InSql, AnyHandler, Replays):
+    @quick
+    def test_an_old_version_stays_parked_until_it_may_run_out_of_order(self):
+        super().test_an_old_version_stays_parked_until_it_may_run_out_of_order()
+
+
+class SqlBatches(InSqlBatches, AnyHandler, Replays):
+    @gate
+    def test_the_dead_letters_of_a_key_need_no_flag_in_their_order(self):
+        super().test_the_dead_letters_of_a_key_need_no_flag_in_their_order()
+
+
+class Procedure(InProcedure, AnyHandler, Replays):
+    pass
+
+
+class Plugin(InPlugin, AnyHandler, Replays):
+    pass
+
+
+class Http(ByHttp, AnyHandler, Replays):
+    pass
+
+
+class ExecConcurrent(ByExec, AnyHandler, Replays):
+    keys = {"concurrency": 8}
+
+
+class Partitions(AnyHandler, Replays):
+    keys = {"partitions": 2}
+
+
+class SqlBatchesWithoutBroker(NoBroker, InSqlBatches, AnyHandler, Replays):
+    @gate
+    def test_a_replay_overtakes_only_the_dead_letters_before_it(self):
+        super().test_a_replay_overtakes_only_the_dead_letters_before_it()
+
+
+class HttpWithoutBroker(NoBroker, ByHttp, AnyHandler, Replays):
+    pass
+
+
+class Watching(NoBroker, Replays):
+    def test_a_kill_after_the_later_effect_does_not_hide_it(self):
+        self.stop_after("consumer.committed")
+        self.replay_by_sql("v3")
+        self.consumer()
+        self.until_refused("v3", OVERTAKEN)
+
+    def test_a_follower_that_was_killed_before_its_effect_overtakes_nothing(self):
+        self.stop_after("consumer.followed")
+        self.assertIn("1 of 1 parked message(s) would be replayed", self.call("relmq", "parked", "replay"))
+
+    def stop_after(self, point):
+        self.use()
+        doomed = self.consumer(fail=f"{point}=kill")
+        self.run_each(bad("v3"))
+        self.write(good("v4"))
+        self.until(lambda: doomed.poll() is not None)
+        self.mend()
+
+    def test_two_processes_know_each_others_dead_letters(self):
+        self.begin()
+        self.consumer()
+        for n in range(40):
+            self.write(bad(f"old{n}", key=f"k{n}"), good(f"new{n}", key=f"k{n}"))
+        self.until_done(40)
+        self.assertIn("40 message(s) stay: " + OVERTAKEN, self.replay(status=1))
+
+    def test_more_dead_letters_than_the_filter_holds(self):
+        self.begin(batch_max=100)
+        self.write(*(bad(f"old{n}", key=f"k{n}") for n in range(2100)))
+        self.until_count("SELECT COUNT(*) FROM message_parked", 2100)
+        self.write(good("new", key="k2099"), good("unrelated"))
+        self.until_done(2)
+
+        self.mend()
+        self.assertIn("stays parked  old2099", self.replay(status=1))
+        self.until_done(2101)
+        self.until_sql(WATCHED + " WHERE msg_id <> 'old2099'", 0)
+
+    def test_a_dropped_dead_letter_keeps_its_follower_for_the_earlier_ones(self):
+        self.begin()
+        self.run_each(bad("v2"), bad("v3"), good("v4"))
+        self.call("relmq", "parked", "drop", "--yes", "1", "--save", self.folder / "dropped", "v3")
+        self.assertIn(OVERTAKEN, self.replay(status=1))
+
+    def test_a_message_that_was_dropped_and_imported_is_judged_by_the_inbox(self):
+        self.begin()
+        self.run_each(bad("v3"), bad("other", key="other"))
+        self.call("relmq", "parked", "drop", "--all", "--yes", "2", "--save", self.folder / "dropped")
+        self.run_each(good("v4"))
+        self.call("relmq", "parked", "import", "--yes", self.folder / "dropped")
+
+        self.mend()
+        self.assertIn("1 message(s) stay: " + OVERTAKEN, self.replay(status=1))
+        self.until_sql(EFFECTS, "v4,other")
+
+    def test_messages_that_were_parked_by_hand_keep_their_order(self):
+        self.use()
+        self.write(good("v1"), good("v2"), good("v3"))
+        self.call("relmq", "waiting", "park", "--queue", "orders", "--key", "price", "--yes")
+        self.consumer()
+        self.replay("v2")
+        self.until_done(1)
+        self.assertIn("stays parked  v1", self.replay(status=1))
+        self.until_sql(EFFECTS, "v2,v3")
+
+    def test_with_one_key_for_the_whole_queue_any_message_overtakes(self):
+        self.begin(key_from="queue")
+        self.run_each(bad("a", key="a"), good("b", key="b"))
+        self.assertIn(OVERTAKEN, self.replay(status=1))
+        self.forget_the_watch()
+        self.assertIn(OVERTAKEN, self.replay(status=1))
+
+    @gate
+    def test_dead_letters_of_an_earlier_release_are_judged_by_the_inbox(self):
+        consumer = self.begin()
+        self.run_each(good("v1"), bad("v2"), good("v3"), bad("v4"), bad("v5"), bad("v6"))
+        self.stop(consumer)
+        self.forget_the_watch()
+        self.mend()
+
+        self.assertIn("stays parked  v2", self.call("relmq", "parked", "replay", status=1))
+        self.replay_by_sql("v2", "v4", "v6", "v5")
+        self.consumer()
+        self.until_refused("v2", OVERTAKEN)
+        self.until_refused("v5", OVERTAKEN)
+        self.assertEqual(self.sql(EFFECTS), "v1,v3,v4,v6")
+
+    def test_the_search_of_the_inbox_has_a_bound(self):
+        self.use()
+        bound = "replay.search_rows=2"
+        self.consumer(fail=bound)
+        self.run_each(bad("v3"), bad("watched", key="w"), good("a", key="a"), good("b", key="b"), good("c", key="c"))
+        self.sql("UPDATE message_failure SET parked_at = NULL, order_hash = NULL WHERE msg_id = 'v3'")
+        self.mend()
+
+        self.assertIn(UNKNOWN, self.replay(status=1, fail=bound))
+        self.until_done(4)
+        self.replay_by_sql("v3")
+        self.until_refused("v3", UNKNOWN)
+        self.replay("--force", fail=bound)
+        self.until_sql(EFFECTS, "a,b,c,watched,v3")
+
+    def test_a_refused_replay_does_not_hold_its_key(self):
+        consumer = self.begin()
+        self.run_each(bad("v3"), good("v4"))
+        self.stop(consumer)
+
+        self.begin(on_park="hold_key")
+        self.replay_by_sql("v3")
+        self.until_refused("v3", OVERTAKEN)
+        self.run_each(good("v5"))
+
+    def test_a_flag_counts_for_one_replay(self):
+        self.begin()
+        self.run_each(bad("v3"), good("v4"))
+        self.replay("--out-of-order")
+        self.until_sql("SELECT failures FROM message_failure", 2)
+        self.mend()
+        self.replay_by_sql("v3")
+        self.until_refused("v3", OVERTAKEN)
+
+    def test_a_replay_by_sql_of_a_message_whose_id_may_be_forgotten(self):
+        self.begin()
+        self.run_each(bad("old"))
+        self.mend()
+        self.sql("UPDATE message_parked SET headers = JSON_SET(headers, '$.\"x-relmq-created-us\"', %s)",
+                 int(time.time() - 40 * 86400) * 1000000)
+
+        self.replay_by_sql("old")
+        self.until_refused("old", "the inbox may have forgotten")
+        self.replay("--force")
+        self.until_sql(EFFECTS, "old")
+
+    def test_the_page_leaves_an_overtaken_message_parked(self):
+        self.begin()
+        self.run_each(bad("v3"), bad("other", key="other"), good("v4"))
+        self.mend()
+
+        def ask(**request):
+            said = self.capture(ACT, "ask", json.dumps({"kind": "replay", "queue": "orders"} | request)).stdout
+            return json.loads(said.splitlines()[-1])
+
+        preview = ask(do="preview")
+        self.assertIn("1 message(s) stay parked; 1 need relmq parked replay --out-of-order", preview["warning"])
+        self.assertEqual(ask(do="run", seal=preview["seal"])["done"], 1)
+        self.until_sql(EFFECTS, "v4,other")
+        self.assertIn(OVERTAKEN, ask(do="preview")["error"])
+
+
+class InTheBroker(Replays):
+    def publish(self, queue, m):
+        kept = {name: m[name] for name in ("properties", "payload", "payload_encoding")}
+        manage("POST", f"exchanges/{self.name}/amq.default/publish", kept | {"routing_key": queue})
+
+    def shovel(self):
+        """Moves the first parked message back, with all its headers."""
+        request = {"count": 1, "ackmode": "ack_requeue_false", "encoding": "auto"}
+        [m] = self.until(lambda: manage("POST", f"queues/{self.name}/orders.parked/get", request))
+        self.publish("orders", m)
+
+    def expire(self, *messages):
+        """Lets the broker park the messages. No consumer may run."""
+        for m in messages:
+            self.sql("INSERT INTO message_outbox (routing_key, msg_id, business_key, payload, properties)"
+                     """ VALUES ('orders', %s, %s, %s, '{"expiration": "1"}')""", m["id"], m["key"], self.payload(m))
+            self.until(lambda m=m: m["id"] in self.parked())
+
+    @gate
+    def test_a_shovel_is_judged(self):
+        self.begin()
+        self.run_each(bad("v3"), bad("other", key="other"), good("v4"))
+        self.mend()
+        self.shovel()
+        self.shovel()
+        self.until_sql(EFFECTS, "v4,other")
+        self.until_refused("v3", OVERTAKEN)
+
+    def test_a_shovel_is_judged_behind_a_router(self):
+        self.use()
+        self.expire(good("v3"))
+        self.write(good("v4"))
+        self.begin(partitions=2)
+        self.until_done(1)
+        self.shovel()
+        self.until_refused("v3", "later message of the same key")
+
+    def test_messages_that_the_broker_has_parked(self):
+        self.use()
+        self.expire(good("v3"), good("a1", key="a"), good("a2", key="a"))
+        self.write(good("v4"))
+        self.consumer()
+        self.until_done(1)
+
+        self.assertIn("stays parked  v3", self.replay(status=1))
+        self.until_sql(EFFECTS, "v4,a1,a2")
+        self.replay("--out-of-order")
+        self.until_sql(EFFECTS, "v4,a1,a2,v3")
+
+    def test_a_message_without_a_time_may_be_older_than_the_inbox_remembers(self):
+        self.begin()
+        self.sql("UPDATE relmq_schema SET applied_at = NOW() - INTERVAL 1 YEAR")
+        self.publish("orders.parked", {"payload": json.dumps(good("x")["body"]), "payload_encoding": "string",
+                                       "properties": {"message_id": "x", "headers": {"x-relmq-reason": "failed"}}})
+        self.until(self.parked)
+
+        self.assertIn("there is no time of writing", self.replay(status=1))
+        self.shovel()
+        self.until_refused("x", "there is no time of writing")
+        self.assertIn("there is no time of writing", self.replay(status=1))
+        self.replay("--force")
+        self.until_sql(EFFECTS, "x")
