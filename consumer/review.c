@@ -2,50 +2,27 @@
 #include "consumer/review.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "base/fit.h"
 #include "consumer/delivery/identity.h"
 #include "consumer/delivery/once_per.h"
 #include "consumer/handlers/sql/sql.h"
 #include "consumer/handlers/sql/statement.h"
-#include "program/program.h"
+#include "settings/config.h"
 #include "sql/checks.h"
 
 typedef struct review {
-	relmq__config_notes *notes; /* NULL: `relmq setup` prints the warnings */
+	relmq__config_notes *notes;
 	const relmq__consumer_queue *queue;
 	size_t index; /* of `queue` in consumer.queues */
 } review;
 
-static void remark(const review *r, relmq_log_level level, const char *key, const char *where, const char *what)
+static void remark(const review *r, const char *key, const char *where, const char *what)
 {
 	char path[RELMQ__CONFIG_PATH_SIZE], text[1024];
 	(void) snprintf(path, sizeof(path), "consumer.queues[%zu].%.100s", r->index, key);
 	(void) relmq__fit_text(text, sizeof(text), "queue %s: %s%s", r->queue->queue, where, what);
-	if (r->notes != NULL)
-		relmq__config_remark_at(r->notes, level, path, text);
-	else if (level == RELMQ_LOG_WARN)
-		(void) relmq__program_fail("setup: warning: %s", text);
-}
-
-/* Whether a JSON_TABLE reads a parameter. One in a subquery may only choose the row that holds the document. */
-static bool has_json_table_on_parameter(const relmq__sql_template *t)
-{
-	relmq__sql_tokens s;
-	bool found = false;
-	(void) relmq__sql_tokens_read(&s, t); /* without memory there are no tokens, and no warning */
-
-	for (int i = 1, document_end = 0; i <= s.count && !found; i++) {
-		if (relmq__sql_among(&s, i, "JSON_TABLE") && relmq__sql_among(&s, i + 1, "("))
-			document_end = relmq__sql_item(&s, i + 1, 0).last;
-		else if (relmq__sql_among(&s, i, "FROM"))
-			document_end = 0;
-		found = i <= document_end && s.nodes[i].token.kind == RELMQ__SQL_PARAM;
-	}
-
-	free(s.nodes);
-	return found;
+	relmq__config_remark_at(r->notes, RELMQ_LOG_ERROR, path, text);
 }
 
 static void review_statement(const review *r, const relmq__statement *given, const char *key, const char *where)
@@ -56,26 +33,12 @@ static void review_statement(const review *r, const relmq__statement *given, con
 	relmq_code code = relmq__sql_statement_open(&s, given, &variables, &err);
 	relmq__buf_free(&variables);
 
-	if (code != RELMQ_OK) {
-		remark(r, RELMQ_LOG_ERROR, key, where, err.text);
-		return;
+	if (code == RELMQ_OK) {
+		code = relmq__sql_check_values(&s, &err);
+		relmq__sql_statement_close(&s);
 	}
-
-	relmq__sql_token quoted = relmq__sql_template_quoted(&s.text);
-	if (quoted.kind != RELMQ__SQL_END) {
-		char text[200];
-		(void) snprintf(text, sizeof(text),
-		    "%.*s stands inside quotes, so it is plain text and gets no value; remove the quotes, or use CONCAT()",
-		    (int) quoted.len, quoted.at);
-		remark(r, RELMQ_LOG_WARN, key, where, text);
-	}
-
-	if (has_json_table_on_parameter(&s.text))
-		remark(r, RELMQ_LOG_WARN, key, where,
-		    "JSON_TABLE on a parameter rounds a value that does not fit, or makes it NULL;"
-		    " use \"for_each\", which refuses the message");
-
-	relmq__sql_statement_close(&s);
+	if (code != RELMQ_OK)
+		remark(r, key, where, err.text);
 }
 
 static void review_handler(const review *r, const relmq__handler_settings *h)
@@ -105,9 +68,9 @@ static void review_once_per(const review *r)
 	relmq__once_per once_per;
 
 	if (relmq__once_per_parse(&once_per, r->queue, &err) != RELMQ_OK)
-		remark(r, RELMQ_LOG_ERROR, "once_per", "", err.text);
+		remark(r, "once_per", "", err.text);
 	else if (relmq__once_per_parse_compare(&once_per, r->queue, &err) != RELMQ_OK)
-		remark(r, RELMQ_LOG_ERROR, "compare", "", err.text);
+		remark(r, "compare", "", err.text);
 }
 
 static void review_side(relmq__config_notes *notes, size_t index, const char *side, const char *sql)
@@ -144,15 +107,15 @@ void relmq__consumer_review(const relmq__settings *s, relmq__config_notes *notes
 		relmq__source identity = { 0 };
 
 		if (relmq__identity_parse(&identity, q->id_from, &err) != RELMQ_OK)
-			remark(&r, RELMQ_LOG_ERROR, "id_from", "", err.text);
+			remark(&r, "id_from", "", err.text);
 		if (relmq__source_parse_key(&identity, q->key_from, &err) != RELMQ_OK)
-			remark(&r, RELMQ_LOG_ERROR, "key_from", "", err.text);
+			remark(&r, "key_from", "", err.text);
 		review_once_per(&r);
 
 		if (q->handler.kind != RELMQ__HANDLER_SQL)
 			continue;
 		if (relmq__identity_parse_type(&identity, q->handler.type_from, &err) != RELMQ_OK)
-			remark(&r, RELMQ_LOG_ERROR, "handler.type_from", "", err.text);
+			remark(&r, "handler.type_from", "", err.text);
 		review_handler(&r, &q->handler);
 	}
 }
@@ -161,7 +124,6 @@ relmq_code relmq__consumer_prepare(
     const relmq__consumer_queue *q, relmq__db *db, void (*warn)(const char *line), relmq__error *err)
 {
 	relmq__handler *h = NULL;
-	review_handler(&(review){ .queue = q }, &q->handler);
 	relmq_code code = relmq__handler_sql_open(&h, &q->handler, err);
 	if (code == RELMQ_OK) {
 		relmq__handler_sql_warn(h, q, db, warn);

@@ -113,26 +113,39 @@ static const struct {
 	{ 1142, RELMQ__CAUSED_BY_DATABASE }, /* a command is denied */
 	{ 1143, RELMQ__CAUSED_BY_DATABASE }, /* access to a column is denied */
 	{ 1176, RELMQ__CAUSED_BY_DATABASE }, /* unknown index */
+	{ 1191, RELMQ__CAUSED_BY_DATABASE }, /* a FULLTEXT index is missing */
 	{ 1194, RELMQ__CAUSED_BY_DATABASE }, /* a table has crashed */
+	{ 1222, RELMQ__CAUSED_BY_DATABASE }, /* two SELECTs have different numbers of columns */
 	{ 1227, RELMQ__CAUSED_BY_DATABASE }, /* a privilege is missing */
 	{ 1241, RELMQ__CAUSED_BY_DATABASE }, /* an operand has the wrong number of columns */
 	{ 1288, RELMQ__CAUSED_BY_DATABASE }, /* a view is not updatable */
 	{ 1305, RELMQ__CAUSED_BY_DATABASE }, /* unknown routine */
 	{ 1318, RELMQ__CAUSED_BY_DATABASE }, /* a routine has another number of arguments */
+	{ 1328, RELMQ__CAUSED_BY_DATABASE }, /* a FETCH has another number of variables */
+	{ 1347, RELMQ__CAUSED_BY_DATABASE }, /* a table has become a view, or the reverse */
+	{ 1348, RELMQ__CAUSED_BY_DATABASE }, /* a column of a view is not updatable */
 	{ 1356, RELMQ__CAUSED_BY_DATABASE }, /* a view has lost a table, a column or a right */
 	{ 1364, RELMQ__CAUSED_BY_DATABASE }, /* a column has no default */
 	{ 1370, RELMQ__CAUSED_BY_DATABASE }, /* access to a routine is denied */
+	{ 1393, RELMQ__CAUSED_BY_DATABASE }, /* a write changes several tables of a view */
+	{ 1394, RELMQ__CAUSED_BY_DATABASE }, /* an INSERT into a view of several tables names no columns */
+	{ 1395, RELMQ__CAUSED_BY_DATABASE }, /* a DELETE from such a view */
 	{ 1412, RELMQ__CAUSED_BY_DATABASE }, /* a table has changed during the transaction */
+	{ 1414, RELMQ__CAUSED_BY_DATABASE }, /* an argument has become an OUT parameter */
 	{ 1423, RELMQ__CAUSED_BY_DATABASE }, /* a column below a view has no default */
 	{ 1442, RELMQ__CAUSED_BY_DATABASE }, /* a trigger writes its own table */
 	{ 1449, RELMQ__CAUSED_BY_DATABASE }, /* a DEFINER does not exist */
 	{ 1471, RELMQ__CAUSED_BY_DATABASE }, /* a view is not insertable */
 	{ 1526, RELMQ__CAUSED_BY_DATABASE }, /* a table lacks the partition for a value */
 	{ 1630, RELMQ__CAUSED_BY_DATABASE }, /* unknown function */
+	{ 1712, RELMQ__CAUSED_BY_DATABASE }, /* an index is corrupt */
+	{ 1735, RELMQ__CAUSED_BY_DATABASE }, /* unknown partition */
+	{ 1785, RELMQ__CAUSED_BY_DATABASE }, /* a table without transactions is written, with GTIDs (MySQL) */
 	{ 1812, RELMQ__CAUSED_BY_DATABASE }, /* a tablespace is missing */
 	{ 1814, RELMQ__CAUSED_BY_DATABASE }, /* a tablespace was discarded */
 	{ 1906, RELMQ__CAUSED_BY_DATABASE }, /* a value for a generated column (MariaDB) */
 	{ 3105, RELMQ__CAUSED_BY_DATABASE }, /* a value for a generated column (MySQL) */
+	{ 4084, RELMQ__CAUSED_BY_DATABASE }, /* a sequence has run out (MariaDB) */
 };
 
 /* The first entry that a SQLSTATE begins with counts. */
@@ -158,28 +171,10 @@ bool relmq__db_is_signal(const char *sqlstate)
 	return strncmp(sqlstate, "45", 2) == 0;
 }
 
-/* When an AUTO_INCREMENT column has run out, MySQL gives each new row the highest value of its type, and reports only a
- * duplicate key. The quoted value is the one sign of that, in every language of the server. Only MySQL puts the
- * table's name before PRIMARY. */
-static bool may_be_last_id(const char *text)
-{
-	static const char *const highest[] = { "'127'", "'255'", "'32767'", "'65535'", "'8388607'", "'16777215'",
-		"'2147483647'", "'4294967295'", "'9223372036854775807'" };
-
-	for (size_t i = 0; i < sizeof(highest) / sizeof(highest[0]); i++)
-		if (strstr(text, highest[i]) != NULL)
-			return strstr(text, ".PRIMARY'") != NULL;
-	return false;
-}
-
-relmq__db_cause relmq__db_cause_of(unsigned error_number, const char *sqlstate, const char *text)
+relmq__db_cause relmq__db_cause_of(unsigned error_number, const char *sqlstate)
 {
 	if (relmq__db_is_signal(sqlstate))
 		return RELMQ__CAUSED_BY_MESSAGE;
-
-	/* A message may repeat such a value too, so the other messages must show whose fault it is. */
-	if (error_number == ER_DUP_ENTRY && may_be_last_id(text))
-		return RELMQ__CAUSED_BY_UNKNOWN;
 
 	for (size_t i = 0; i < sizeof(causes_by_number) / sizeof(causes_by_number[0]); i++)
 		if (causes_by_number[i].number == error_number)

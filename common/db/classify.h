@@ -44,8 +44,9 @@ typedef enum relmq__db_cause {
 
 /** The application's own SQL has raised the error, and may have given it any number. */
 bool relmq__db_is_signal(const char *sqlstate);
-/** For an error of the class RELMQ__DB_PERMANENT. `sqlstate` may be "". `text` contains the server's words. */
-relmq__db_cause relmq__db_cause_of(unsigned error_number, const char *sqlstate, const char *text);
+/** For an error of the class RELMQ__DB_PERMANENT. `sqlstate` may be "". Code that has the session calls
+ *  relmq__db_find_cause(), which knows one more. */
+relmq__db_cause relmq__db_cause_of(unsigned error_number, const char *sqlstate);
 
 /** The server ended a statement that took longer than the session, or the server's owner, allows. */
 bool relmq__db_took_too_long(const relmq__error *err);

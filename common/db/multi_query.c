@@ -241,6 +241,8 @@ static relmq_code run_requests(relmq__db *db, relmq__multi_query *multi, size_t 
 {
 	const relmq__multi_query_result *first = &multi->results[multi->done];
 	relmq_code code = relmq__db_prepare_to_send(db, multi->sql.data + first->from, first->to - first->from, err);
+	if (code == RELMQ_OK)
+		code = relmq__send_ahead_test(db, err);
 	if (code != RELMQ_OK)
 		return code;
 
@@ -251,7 +253,7 @@ static relmq_code run_requests(relmq__db *db, relmq__multi_query *multi, size_t 
 		drop_answers(db, last - multi->done);
 	}
 
-	relmq__send_ahead_end(db, is_lost(db), first < &multi->results[multi->done]);
+	relmq__send_ahead_end(is_lost(db));
 	relmq__db_end_wait(db);
 	return has_run ? RELMQ_OK : fail_next(db, multi, err);
 }

@@ -4,15 +4,16 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdatomic.h>
+#include <string.h>
 #include <sys/socket.h>
 
 #include "base/clock.h"
 #include "base/log.h"
 
-/* A chance outage that looks like dropped requests must not slow the process for good. */
-enum { REFUSED_MS = 3'600'000 };
+enum { REFUSED_MS = 3'600'000 }; /* the proxy may be replaced meanwhile */
 
 static _Atomic int64_t refused_until_ms;
+static atomic_bool is_in_doubt; /* a session was lost while it sent ahead, and none was tested since */
 
 bool relmq__send_ahead_is_possible(const relmq__db *db)
 {
@@ -52,18 +53,47 @@ bool relmq__send_ahead_await(relmq__db *db)
 	return !mysql_read_query_result(db->mysql);
 }
 
-void relmq__send_ahead_end(relmq__db *db, bool is_lost, bool was_answered)
+void relmq__send_ahead_end(bool is_lost)
 {
-	bool has_dropped_some = is_lost && was_answered;
-	if (db->together.has_sent_ahead && !has_dropped_some)
-		return;
+	if (is_lost)
+		atomic_store(&is_in_doubt, true);
+}
 
-	db->together.has_sent_ahead = !is_lost;
-	relmq__db_note_feature(is_lost, "drops requests that are sent ahead, so a C handler takes eight round trips");
-	if (!is_lost)
-		return;
+/* The session has just answered, and the requests wait for nothing. So a loss here is no KILL and no restart. */
+static bool takes_requests(relmq__db *db)
+{
+	enum { REQUESTS = 3 };
+	static const char harmless[] = "DO 0";
+	bool works = true;
+
+	relmq__send_ahead_begin(db);
+	for (int i = 0; works && i < REQUESTS; i++)
+		works = relmq__send_ahead_add(db, harmless, strlen(harmless));
+	relmq__send_ahead_flush(db);
+
+	for (int i = 0; works && i < REQUESTS; i++)
+		works = relmq__send_ahead_await(db);
+	relmq__db_end_wait(db);
+	return works;
+}
+
+relmq_code relmq__send_ahead_test(relmq__db *db, relmq__error *err)
+{
+	if (!atomic_load(&is_in_doubt))
+		return RELMQ_OK;
+
+	relmq_code code = relmq__db_runf(db, NULL, err, "DO 0");
+	if (code != RELMQ_OK)
+		return code;
+
+	bool works = takes_requests(db);
+	atomic_store(&is_in_doubt, false);
+	relmq__db_note_feature(!works, "drops requests that are sent ahead, so a C handler takes eight round trips");
+	if (works)
+		return RELMQ_OK;
 
 	atomic_store(&refused_until_ms, relmq__now_ms() + REFUSED_MS);
 	LOG_INFO("database", "%s has dropped requests that were sent ahead; for an hour, each waits for the one before",
 	    db->hosts.text);
+	return relmq__db_fail(db, "send requests ahead", err);
 }

@@ -21,8 +21,10 @@ void relmq__send_ahead_begin(relmq__db *db);
 void relmq__send_ahead_flush(relmq__db *db);
 /** Waits for the next statement's result, up to the session's read time-out. False: the connection has an error. */
 [[nodiscard]] bool relmq__send_ahead_await(relmq__db *db);
-/** If the session was lost at its first try, or after the first of these requests `was_answered`, no session of the
- *  process sends ahead for an hour. */
-void relmq__send_ahead_end(relmq__db *db, bool is_lost, bool was_answered);
+/** A lost session may show such a proxy, but a KILL or a restart looks the same. So it only causes a test. */
+void relmq__send_ahead_end(bool is_lost);
+/** Call before relmq__send_ahead_begin(). After a lost session, it sends harmless requests ahead. If those are dropped,
+ *  it fails, and no session of the process sends ahead for an hour. */
+[[nodiscard]] relmq_code relmq__send_ahead_test(relmq__db *db, relmq__error *err);
 
 #endif

@@ -269,6 +269,14 @@ relmq_code relmq__db_limit_silence(relmq__db *db, bool on, relmq__error *err)
 	return is_refused_by_proxy ? RELMQ_OK : code;
 }
 
+/* A session inherits these from the server's global variables or its init_connect. Any other value would refuse one of
+ * relmq's statements, cut its result, change what COMMIT or IS NULL does, or hide the warning of a truncated value. */
+#define OWN_VALUES                                                                                       \
+	"SESSION sql_safe_updates = 0, SESSION sql_select_limit = 18446744073709551615,"                 \
+	" SESSION max_join_size = 18446744073709551615, SESSION sql_big_selects = 1,"                    \
+	" SESSION completion_type = 0, SESSION sql_auto_is_null = 0, SESSION sql_quote_show_create = 1," \
+	" SESSION max_error_count = GREATEST(@@global.max_error_count, 64)"
+
 /* SET NAMES repeats the option of the handshake: a server may be set to ignore the client's character set.
  * The hypergraph optimizer of MySQL 9 scans tables in spite of FORCE INDEX, and so waits for other sessions' rows. */
 const char *relmq__db_settings_sql(const relmq__db *db, char sql[RELMQ__DB_SETTINGS_SIZE])
@@ -281,7 +289,7 @@ const char *relmq__db_settings_sql(const relmq__db *db, char sql[RELMQ__DB_SETTI
 	    "SET NAMES utf8mb4, SESSION time_zone = '+00:00',"
 	    " SESSION sql_mode = %s,"
 	    " %s, SESSION innodb_lock_wait_timeout = %u,"
-	    " SESSION lock_wait_timeout = %u%s",
+	    " SESSION lock_wait_timeout = %u, " OWN_VALUES "%s",
 	    db->server_defaults.sql_mode[0] != '\0' ? db->server_defaults.sql_mode : own_mode,
 	    silence_limits(db, limits), db->lock_wait_s, db->lock_wait_s,
 	    has_hypergraph ? ", SESSION optimizer_switch = 'hypergraph_optimizer=off'" : "");
@@ -441,8 +449,11 @@ static relmq_code open_next(
 	(void) describe(db, "", doing, sizeof(doing));
 
 	relmq_code code = log_in_with_any(db, err);
-	if (code == RELMQ_OK && s->handler_timeout_ms > 0) /* the session is for handlers */
-		code = relmq__server_defaults_read(db, err);
+	if (code == RELMQ_OK && s->handler_timeout_ms > 0) { /* the session is for handlers */
+		code = relmq__db_runf(db, NULL, err, "SET " OWN_VALUES);
+		if (code == RELMQ_OK)
+			code = relmq__server_defaults_read(db, err);
+	}
 	if (code == RELMQ_OK)
 		code = set_session(db, lock_wait_s, doing, err);
 	if (code == RELMQ_OK && to_write)

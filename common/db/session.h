@@ -39,10 +39,9 @@ typedef struct relmq__db {
 	void (*end_leases)(struct relmq__renewer *leases); /* called when the session is closed */
 	struct {                                           /* multi-statements: see db/multi_query.h */
 		bool on, refused;
-		bool lent;           /* an application's code has had the connection */
-		bool stays_off;      /* that code is about to get the connection, or will get it again */
-		bool has_sent_ahead; /* and got the answers: see db/send_ahead.h */
-		size_t max_packet;   /* 0: not asked yet */
+		bool lent;         /* an application's code has had the connection */
+		bool stays_off;    /* that code is about to get the connection, or will get it again */
+		size_t max_packet; /* 0: not asked yet */
 	} together;
 	struct { /* how another session finds this one; `id` is 0 behind a proxy that hides it */
 		unsigned long id;
@@ -127,7 +126,7 @@ void relmq__db_end_wait(const relmq__db *db);
 	"STRICT_TRANS_TABLES,STRICT_ALL_TABLES," \
 	"ERROR_FOR_DIVISION_BY_ZERO,NO_ENGINE_SUBSTITUTION"
 #define RELMQ__DB_ZERO_DATE_MODES ",NO_ZERO_IN_DATE,NO_ZERO_DATE"
-enum { RELMQ__DB_SETTINGS_SIZE = 1000 };
+enum { RELMQ__DB_SETTINGS_SIZE = 1400 };
 /** Writes and returns the SET that gives a session relmq's settings, except autocommit and the isolation level. */
 const char *relmq__db_settings_sql(const relmq__db *db, char sql[RELMQ__DB_SETTINGS_SIZE]);
 

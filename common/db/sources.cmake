@@ -1,5 +1,6 @@
 list(APPEND relmq_library_sources
     common/db/binlog_event.c
+    common/db/cause.c
     common/db/classify.c
     common/db/cleartext.c
     common/db/client.c

@@ -1,5 +1,6 @@
 /* mq/encoding.c - parses the list of codings, and decompresses gzip and deflate with zlib. */
 #include "mq/encoding.h"
+#include "base/utf8.h"
 
 #define ZLIB_CONST
 #include <limits.h>
@@ -100,4 +101,13 @@ const char *relmq__encoding_decompress(const relmq__msg *m, relmq__buf *room, am
 {
 	*body = m->body;
 	return relmq__decompress(relmq__encoding_of(m), body, room);
+}
+
+const char *relmq__encoding_json(const relmq__msg *m, relmq__buf *room, amqp_bytes_t *body)
+{
+	const char *wrong = relmq__encoding_decompress(m, room, body);
+	size_t mark = wrong == NULL ? relmq__utf8_bom(body->bytes, body->len) : 0;
+	if (mark > 0)
+		*body = (amqp_bytes_t){ body->len - mark, (char *) body->bytes + mark };
+	return wrong;
 }

@@ -19,5 +19,7 @@ const char *relmq__encoding_next(amqp_bytes_t *rest);
 const char *relmq__decompress(amqp_bytes_t encoding, amqp_bytes_t *body, relmq__buf *room);
 /** The same for a message's body and its content_encoding. */
 const char *relmq__encoding_decompress(const relmq__msg *m, relmq__buf *room, amqp_bytes_t *body);
+/** The same for a body that is read as JSON: also leaves out a byte order mark, as .NET writes one. */
+const char *relmq__encoding_json(const relmq__msg *m, relmq__buf *room, amqp_bytes_t *body);
 
 #endif

@@ -60,7 +60,7 @@ static bool read_body(relmq__cloudevent *e, const relmq__msg *m)
 	amqp_bytes_t body;
 	relmq__buf decompressed = { 0 };
 
-	bool is_event = relmq__encoding_decompress(m, &decompressed, &body) == NULL &&
+	bool is_event = relmq__encoding_json(m, &decompressed, &body) == NULL &&
 	    relmq__json_check(body.bytes, body.len, why, sizeof(why)) && read_member(NULL, body, "specversion");
 	if (is_event)
 		(void) (read_member(&e->id, body, "id") && read_member(&e->source, body, "source") &&

@@ -66,16 +66,9 @@ void relmq__delivery_begin_run(relmq_delivery *d)
 	d->handler.retry_after_ms = d->handler.pause_ms = 0;
 }
 
-/* An unknown member of `emit` is no error, as docs/reference/PROTOCOLS.md promises. */
 relmq_code relmq__delivery_take_emit(relmq_delivery *d, json_t *list, relmq__error *err)
 {
-	relmq_code code =
-	    list == NULL || json_is_null(list) ? RELMQ_OK : relmq__emit_parse(&d->handler.emit, list, err);
-	if (relmq__emit_has_unknown(d->handler.emit))
-		d->handler.caveat =
-		    "its emit has an unknown member, which was ignored; write body, key and id, not payload,"
-		    " business_key and msg_id";
-	return code;
+	return list == NULL || json_is_null(list) ? RELMQ_OK : relmq__emit_parse(&d->handler.emit, list, err);
 }
 
 void relmq__delivery_move(relmq_delivery *d, relmq__delivery_state to)

@@ -20,7 +20,6 @@ struct relmq__emit {
 	json_t *list;
 	emitted *all;
 	size_t count;
-	bool has_unknown;
 };
 
 static const struct {
@@ -63,23 +62,31 @@ static const char *text_of(const json_t *value)
 	return text != NULL && strlen(text) == json_string_length(value) ? text : NULL;
 }
 
-static bool has_unknown_member(json_t *object)
+static bool is_known(const char *name)
+{
+	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+		if (strcmp(name, texts[i].name) == 0)
+			return true;
+	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+		if (strcmp(name, numbers[i].name) == 0)
+			return true;
+	for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
+		if (strcmp(name, others[i]) == 0)
+			return true;
+	return false;
+}
+
+/* Without such a member, the message would be sent without its body or its key. */
+static relmq_code refuse_unknown_members(json_t *object, size_t index, relmq__error *err)
 {
 	const char *name;
 	json_t *value;
-	size_t unknown = 0;
-
 	json_object_foreach (object, name, value) {
-		unknown += !json_is_null(value);
+		if (!json_is_null(value) && !is_known(name))
+			return refuse(
+			    index, name, "is unknown; the usual members are routing_key, key, id, type and body", err);
 	}
-
-	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
-		unknown -= member(object, texts[i].name) != NULL;
-	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
-		unknown -= member(object, numbers[i].name) != NULL;
-	for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
-		unknown -= member(object, others[i]) != NULL;
-	return unknown > 0;
+	return RELMQ_OK;
 }
 
 static relmq_code read_members(emitted *m, json_t *object, size_t index, relmq__error *err)
@@ -157,7 +164,9 @@ static relmq_code read_one(emitted *m, json_t *object, size_t index, relmq__erro
 	if (!json_is_object(object))
 		return refuse(index, "", "is not an object", err);
 
-	relmq_code code = read_members(m, object, index, err);
+	relmq_code code = refuse_unknown_members(object, index, err);
+	if (code == RELMQ_OK)
+		code = read_members(m, object, index, err);
 	if (code == RELMQ_OK)
 		code = read_headers(m, member(object, "headers"), index, err);
 	if (code == RELMQ_OK)
@@ -194,7 +203,6 @@ relmq_code relmq__emit_parse(relmq__emit **out, json_t *list, relmq__error *err)
 			relmq__emit_free(e);
 			return code;
 		}
-		e->has_unknown = e->has_unknown || has_unknown_member(json_array_get(list, i));
 	}
 
 	*out = e;
@@ -216,11 +224,6 @@ uint64_t relmq__emit_hash_of_destinations(const relmq__emit *e)
 		sum += relmq__hash(parts, sizeof(parts));
 	}
 	return sum;
-}
-
-bool relmq__emit_has_unknown(const relmq__emit *e)
-{
-	return e != NULL && e->has_unknown;
 }
 
 relmq_code relmq__emit_gather(const relmq__emit *e, const char *parent_id, relmq_outbox *writer, relmq__error *err)

@@ -20,8 +20,6 @@ typedef struct relmq__emit relmq__emit;
 [[nodiscard]] relmq_code relmq__emit_parse(relmq__emit **out, json_t *list, relmq__error *err);
 /** A hash of each message's exchange, routing key and type, in which their order does not count. 0 if `e` is NULL. */
 uint64_t relmq__emit_hash_of_destinations(const relmq__emit *e);
-/** True if an entry of `emit` has an unknown member, which is ignored. False if `e` is NULL. */
-bool relmq__emit_has_unknown(const relmq__emit *e);
 /** Gathers the messages in the writer (outbox/batch.h), inside its connection's transaction; `e` must live until the
  *  flush. Messages without an id get one from `parent_id`. */
 [[nodiscard]] relmq_code relmq__emit_gather(

@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "consumer/transaction/transaction.h"
+#include "db/cause.h"
 
 /* In place of an outage_limit of 0s, with which a single deadlock would park a message that has had no effect. */
 enum { VOID_RUNS_MS = 6 * 60 * 60 * 1000 };
@@ -31,7 +32,7 @@ void relmq__cause_of_retry(const relmq__transaction *t, relmq_delivery *d)
 	if (!t->queue->handler->ops->runs_user_code || mysql_errno(mysql) == 0)
 		return;
 
-	d->handler.cause = relmq__db_cause_of(mysql_errno(mysql), mysql_sqlstate(mysql), mysql_error(mysql));
+	d->handler.cause = relmq__db_find_cause(t->db, mysql_errno(mysql), mysql_sqlstate(mysql), mysql_error(mysql));
 	if (d->handler.cause == RELMQ__CAUSED_BY_DATABASE)
 		add_servers_words(mysql, d);
 }

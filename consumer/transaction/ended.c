@@ -104,38 +104,14 @@ relmq_code relmq__ended_check_savepoint(relmq__transaction *t, relmq__error *err
 	return t->cursor.ended ? RELMQ_OK : code;
 }
 
-/* Claims the id and the step again: the handler has rolled back, which removed the claims, and had its effect in a new
- * transaction. */
-static relmq_code claim_again(relmq__transaction *t, relmq_delivery *d, bool *claimed, relmq__error *err)
-{
-	relmq__inbox_state state = RELMQ__INBOX_NONE;
-	relmq__inbox_key key = relmq__inbox_key_of(d);
-	key.txn_token = t->cursor.txn_token;
-	key.past = &t->past;
-
-	relmq_code code = relmq__inbox_claim_one(t->db, &t->sql, key, &state, err);
-	bool has_id = state == RELMQ__INBOX_NONE || state == RELMQ__INBOX_PROCESSING;
-	if (code == RELMQ_OK && has_id)
-		code = relmq__transaction_claim_step(t, d, err);
-	*claimed = has_id && !t->met_step && !t->past.served;
-
-	/* An earlier run of this message will have rolled back too, and no row tells whether it committed
-	 * afterwards. */
-	bool may_have_run = d->broker.delivered != RELMQ__DELIVERED_ONCE || d->may_crash;
-	if (code == RELMQ_OK && *claimed && may_have_run)
-		relmq__transaction_name_repeat(t, d, "rolls back, and may have committed in a run that was cut off");
-	return code;
-}
-
-relmq_code relmq__ended_resume(relmq__transaction *t, size_t n, size_t unmarked, bool *intact, relmq__error *err)
+relmq_code relmq__ended_resume(relmq__transaction *t, size_t unmarked, bool *intact, relmq__error *err)
 {
 	size_t first = 0, with_token = 0;
 	relmq_delivery **ds = t->cursor.unmarked;
-	bool was_open = relmq__transaction_is_open(t);
 
 	RELMQ_FAIL_POINT("consumer.handler_ended");
 
-	relmq_code code = was_open ? RELMQ_OK : relmq__db_begin(t->db, err);
+	relmq_code code = relmq__transaction_is_open(t) ? RELMQ_OK : relmq__db_begin(t->db, err);
 	if (code == RELMQ_OK)
 		code = relmq__inbox_find_txn_token(
 		    t->db, &t->sql, ds, unmarked, t->cursor.txn_token, &first, &with_token, err);
@@ -144,7 +120,5 @@ relmq_code relmq__ended_resume(relmq__transaction *t, size_t n, size_t unmarked,
 
 	*intact = with_token == unmarked;
 	note_end(t, ds[0], *intact ? "ended" : "rolled back");
-	if (!*intact && was_open && n == 1)
-		return claim_again(t, ds[0], intact, err);
 	return RELMQ_OK;
 }

@@ -162,7 +162,7 @@ relmq_code relmq__transaction_commit(
 	if (shared_session && t->db->state.changed && !t->cursor.ended)
 		intact = false;
 	if (code == RELMQ_OK && t->cursor.ended)
-		code = relmq__ended_resume(t, n, (size_t) (ds + *done - t->cursor.unmarked), &intact, err);
+		code = relmq__ended_resume(t, (size_t) (ds + *done - t->cursor.unmarked), &intact, err);
 
 	/* The effects and their ids become durable in this one COMMIT. */
 	if (code == RELMQ_OK && intact) {

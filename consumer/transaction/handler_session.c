@@ -10,11 +10,7 @@
 enum { FREE_LOCKS_MS = 100 }; /* between two releases of named locks, after handlers that should have taken none */
 
 /* The variables that relmq's statements depend on, besides those that it sets when it opens a session. */
-#define DEFAULTS(X)         \
-	X(sql_select_limit) \
-	X(max_join_size)    \
-	X(sql_safe_updates) \
-	X(completion_type) X(unique_checks) X(foreign_key_checks) X(auto_increment_increment) X(auto_increment_offset)
+#define DEFAULTS(X)         X(unique_checks) X(foreign_key_checks) X(auto_increment_increment) X(auto_increment_offset)
 #define AS_NAME(name)       "," #name
 #define AS_ASSIGNMENT(name) ", " #name " = @@global." #name /* on MySQL, DEFAULT switches the checks off */
 
@@ -96,7 +92,8 @@ static const char tracking[] =
     "SET session_track_transaction_info = OFF, session_track_state_change = 1, session_track_schema = 1,"
     " session_track_system_variables ="
     " 'session_track_state_change,autocommit,time_zone,timestamp,sql_mode,character_set_client,"
-    "character_set_results,collation_connection,innodb_lock_wait_timeout" DEFAULTS(AS_NAME) "'";
+    "character_set_results,collation_connection,innodb_lock_wait_timeout,"
+    "sql_select_limit,max_join_size,sql_safe_updates,completion_type" DEFAULTS(AS_NAME) "'";
 
 static relmq_code track(relmq__db *db, relmq__error *err)
 {

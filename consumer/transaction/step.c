@@ -18,6 +18,7 @@
 #include "base/log.h"
 #include "consumer/inbox/hashes.h"
 #include "consumer/transaction/handler_session.h"
+#include "db/cause.h"
 #include "db/client.h"
 #include "db/guest.h"
 #include "db/last_error.h"
@@ -189,7 +190,7 @@ static relmq_code refuse(relmq__db *db, const step *s, relmq_verdict verdict, re
 	bool has_sql_error = db->mysql != NULL && mysql_errno(db->mysql) != 0;
 	if (has_sql_error && s->steps != NULL)
 		s->steps->cause =
-		    relmq__db_cause_of(mysql_errno(db->mysql), mysql_sqlstate(db->mysql), mysql_error(db->mysql));
+		    relmq__db_find_cause(db, mysql_errno(db->mysql), mysql_sqlstate(db->mysql), mysql_error(db->mysql));
 
 	if (has_sql_error)
 		(void) relmq__db_fail(db, title(s, doing, sizeof(doing)), err);

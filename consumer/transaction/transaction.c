@@ -500,6 +500,8 @@ static relmq_code end_single(relmq__transaction *t, relmq_verdict verdict, bool 
 
 	if (verdict == RELMQ_DONE && done == 0 && code == RELMQ_OK) {
 		relmq_delivery_reason(d, "handler ended the transaction it was given");
+		d->handler.cause =
+		    RELMQ__CAUSED_BY_MESSAGE; /* each further run may commit an effect, so it costs an attempt */
 		verdict = RELMQ_RETRY;
 	}
 

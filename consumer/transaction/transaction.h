@@ -102,11 +102,10 @@ void relmq__ended_name_rolled_back(relmq__transaction *t, relmq_delivery **ds, s
 /** Sets cursor.ended if a C handler has ended the transaction. A `sql` handler checks savepoints of its own. */
 [[nodiscard]] relmq_code relmq__ended_check_savepoint(relmq__transaction *t, relmq__error *err);
 
-/** Goes on towards the COMMIT after the handler has ended the transaction. `unmarked` of the `n` claimed deliveries
- *  have run and are not DONE yet. *intact: each effect is committed or in the open transaction, and those rows are
- *  locked. */
-[[nodiscard]] relmq_code relmq__ended_resume(
-    relmq__transaction *t, size_t n, size_t unmarked, bool *intact, relmq__error *err);
+/** Goes on towards the COMMIT after the handler has ended the transaction. `unmarked` claimed deliveries have run and
+ *  are not DONE yet. *intact: each effect is committed or in the open transaction, and those rows are locked. After a
+ *  rollback by the handler that is never so, because a part of its effect may be gone. */
+[[nodiscard]] relmq_code relmq__ended_resume(relmq__transaction *t, size_t unmarked, bool *intact, relmq__error *err);
 
 /* --- finish.c --------------------------------------------------------------------------------- */
 

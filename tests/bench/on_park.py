@@ -36,8 +36,8 @@ class Bench:
         self.db.execute("CREATE TABLE gates AS SELECT 1 AS open")
 
         for name, queues in {"all": QUEUES, **{queue: (queue,) for queue in QUEUES}}.items():
-            entries = [{"queue": queue, "on_park": "hold_key", "handler": {"kind": "sql", "statements": [EFFECT]}}
-                       for queue in queues]
+            entries = [{"queue": queue, "on_park": "hold_key", "max_attempts": 1,
+                        "handler": {"kind": "sql", "statements": [EFFECT]}} for queue in queues]
             (FOLDER / f"{name}.json").write_text(json.dumps(
                 {"broker": broker, "mysql": MYSQL, "rabbitmq": RABBITMQ, "log": {"level": "error"},
                  "consumer": {"queues": entries}}))

@@ -140,8 +140,8 @@ end:
 	/* consumer/transaction/ended.c:relmq__ended_resume. batch_time may end a batch after any message. */
 	:: d_step { step == RETURNED ->
 		if
-		:: open && !GONE || HAS_STAMP || open && first == last -> open = 1; step = COMMITTING
-		:: else -> named[at] = named[at] || !open; step = FAILED
+		:: open && !GONE || HAS_STAMP -> open = 1; step = COMMITTING
+		:: else -> named[at] = 1; step = FAILED
 		fi }
 	/* consumer/transaction/finish.c:build_commit */
 	:: d_step { step == COMMITTING ->

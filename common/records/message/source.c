@@ -196,7 +196,7 @@ bool relmq__source_open_body(relmq__source_body *body, const relmq__msg *m)
 		return body->fault[0] == '\0';
 	body->is_open = true;
 
-	const char *compressed = relmq__encoding_decompress(m, &body->decompressed, &body->json);
+	const char *compressed = relmq__encoding_json(m, &body->decompressed, &body->json);
 	if (compressed != NULL)
 		(void) relmq__fit_text(body->fault, sizeof(body->fault), "cannot be read, the payload %s", compressed);
 	else if (!relmq__json_check(body->json.bytes, body->json.len, syntax, sizeof(syntax)))

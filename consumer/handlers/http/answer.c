@@ -343,7 +343,11 @@ static bool is_final_refusal(int status)
 void relmq__http_answer_apply(const relmq__http_answer *a, relmq_delivery *d)
 {
 	int status = d->traced.http_status = a->status;
-	if (is_good(a)) {
+	if (is_good(a) && !a->typed && !a->in_body) { /* libcurl reads nothing behind a malformed header */
+		relmq__delivery_answer(d, RELMQ_RETRY);
+		relmq_delivery_reason(
+		    d, "HTTP %d, but a malformed header hides any emit or reply; fix that header", status);
+	} else if (is_good(a)) {
 		relmq__delivery_answer(d, RELMQ_DONE);
 		read_body(d, a);
 	} else if (is_final_refusal(status)) {

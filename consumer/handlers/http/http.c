@@ -116,25 +116,6 @@ static void obey_retry_after(const http_worker *w, const relmq__http_request *r)
 	    w->handler->server, r->answer.status, (long long) wait / 1000);
 }
 
-/* Notes a service that sends `emit`, and warns if a malformed header may hide one: libcurl reads nothing behind
- * that. */
-static void note_body(const http_worker *w, const relmq__http_request *r)
-{
-	r->site->emits = r->site->emits || r->delivery->handler.emit != NULL;
-	if (r->delivery->verdict != RELMQ_DONE || r->answer.typed || r->answer.in_body)
-		return;
-
-	r->delivery->handler.caveat =
-	    "a malformed header hides any emit or reply in the service's answer; fix the header";
-
-	if (r->site->logged_unread)
-		return;
-	r->site->logged_unread = true;
-	LOG_WARN("http",
-	    "%s: the answer to %s counts as done, but a malformed header hides any emit or reply in it; fix the header",
-	    w->handler->server, relmq_delivery_id(r->delivery));
-}
-
 /* Adds to a refusal of HTTP/1.1 why the request did not take HTTP/2, if a smaller one could have. */
 static void note_large_headers(const relmq__http_request *r, CURLcode result)
 {
@@ -161,7 +142,7 @@ static relmq__call_end classify_end(const http_worker *w, const relmq__http_requ
 
 	relmq__http_answer_apply(&r->answer, r->delivery);
 	relmq__code_unmark_commands(r->delivery->reason);
-	note_body(w, r);
+	r->site->emits = r->site->emits || r->delivery->handler.emit != NULL;
 	note_large_headers(r, result);
 
 	if (status == 429 || (status >= 502 && status <= 504)) { /* too many requests, or nothing behind the gateway */

@@ -27,7 +27,6 @@ typedef struct relmq__http_site { /* what the requests of a worker share */
 	size_t connecting;              /* requests that run, and have sent nothing yet */
 	bool speaks_http1, needs_http2; /* the HTTP version that the service's answers have shown */
 	bool emits;                     /* the service has sent `emit`, so a body behind a malformed header matters */
-	bool logged_unread;
 	relmq__http_pool pool;
 } relmq__http_site;
 

@@ -292,6 +292,9 @@ static const char *to_type(datum *v, relmq__sql_role role, const relmq__sql_type
 	bool stored = role == RELMQ__SQL_STORED || role == RELMQ__SQL_PASSED;
 	int places = stored ? type->places : ANY_PLACES;
 
+	/* A time must find the row that it has stored, although the column has cut it. */
+	int time_places = role == RELMQ__SQL_MATCHED ? type->places : places;
+
 	switch (type->family) {
 	case RELMQ__FAMILY_UNKNOWN:
 		break;
@@ -315,9 +318,9 @@ static const char *to_type(datum *v, relmq__sql_role role, const relmq__sql_type
 	case RELMQ__FAMILY_DATE:
 		return stored ? to_instant(v, places, true) : to_compared_date(v);
 	case RELMQ__FAMILY_DATETIME:
-		return to_instant(v, places, false);
+		return to_instant(v, time_places, false);
 	case RELMQ__FAMILY_TIME:
-		return to_clock(v, places);
+		return to_clock(v, time_places);
 	}
 	return to_unknown(v);
 }

@@ -3,7 +3,45 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/error.h"
 #include "consumer/handlers/sql/statement.h"
+
+/* --- wrong values ----------------------------------------------------------------------------- */
+
+/* Whether a JSON_TABLE reads a parameter. One in a subquery may only choose the row that holds the document. */
+static bool has_json_table_on_parameter(const relmq__sql_template *t)
+{
+	relmq__sql_tokens s;
+	bool found = false;
+	(void) relmq__sql_tokens_read(&s, t); /* without memory there are no tokens, and no finding */
+
+	for (int i = 1, document_end = 0; i <= s.count && !found; i++) {
+		if (relmq__sql_among(&s, i, "JSON_TABLE") && relmq__sql_among(&s, i + 1, "("))
+			document_end = relmq__sql_item(&s, i + 1, 0).last;
+		else if (relmq__sql_among(&s, i, "FROM"))
+			document_end = 0;
+		found = i <= document_end && s.nodes[i].token.kind == RELMQ__SQL_PARAM;
+	}
+
+	free(s.nodes);
+	return found;
+}
+
+relmq_code relmq__sql_check_values(const relmq__sql_statement *s, relmq__error *err)
+{
+	relmq__sql_token quoted = relmq__sql_template_quoted(&s->text);
+	if (quoted.kind != RELMQ__SQL_END)
+		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+		    "%.*s stands inside quotes, so it is plain text and gets no value; remove the quotes, or if you mean that"
+		    " text, join the colon and the word by CONCAT()",
+		    (int) quoted.len, quoted.at);
+
+	if (has_json_table_on_parameter(&s->text))
+		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+		    "JSON_TABLE on a parameter rounds a value that does not fit, or makes it NULL;"
+		    " use \"for_each\", which refuses the message");
+	return RELMQ_OK;
+}
 
 /* --- the time zone ---------------------------------------------------------------------------- */
 

@@ -7,6 +7,7 @@ list(APPEND relmq_library_sources
     consumer/handlers/sql/harm.c
     consumer/handlers/sql/hidden.c
     consumer/handlers/sql/inserts.c
+    consumer/handlers/sql/procedures.c
     consumer/handlers/sql/self_contained.c
     consumer/handlers/sql/sql.c
     consumer/handlers/sql/statement.c

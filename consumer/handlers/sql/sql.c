@@ -301,10 +301,17 @@ static relmq_code check(relmq__handler *base, relmq__db *db, relmq__error *err)
 	const sql_handler *h = (const sql_handler *) base;
 	relmq__error why = {};
 
-	for (size_t i = 0; i < h->count; i++)
-		for (size_t j = 0; j < h->sets[i].count; j++)
-			if (check_statement(db, &h->sets[i].all[j].text, &why) != RELMQ_OK)
-				return fail_statement(h, &h->sets[i], j, &why, err);
+	for (const statements *s = h->sets; s < h->sets + h->count; s++) {
+		for (size_t i = 0; i < s->count; i++) {
+			relmq_code code = relmq__sql_check_values(&s->all[i], &why);
+			if (code == RELMQ_OK)
+				code = check_statement(db, &s->all[i].text, &why);
+			if (code == RELMQ_OK)
+				code = relmq__sql_check_procedures(db, &s->all[i], &why);
+			if (code != RELMQ_OK)
+				return fail_statement(h, s, i, &why, err);
+		}
+	}
 
 	return read_schema(base, db, err);
 }

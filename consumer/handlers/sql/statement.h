@@ -65,8 +65,16 @@ void relmq__sql_types_free(relmq__sql_type *types, size_t count);
 
 /* --- harm.c ---------------------------------------------------------------------------------- */
 
+/** RELMQ_ECONFIG if the statement's text shows that it would store a wrong value. No I/O. */
+[[nodiscard]] relmq_code relmq__sql_check_values(const relmq__sql_statement *s, relmq__error *err);
 /** A warning, if the statement would do harm in the session that queue `q` gets from the server of `db`; else NULL. */
 const char *relmq__sql_harm(const relmq__sql_statement *s, const relmq__consumer_queue *q, relmq__db *db);
+
+/* --- procedures.c ---------------------------------------------------------------------------- */
+
+/** RELMQ_ECONFIG if the statement leads to a procedure that ends the transaction, as far as the account may read the
+ *  procedures. RELMQ_EDB: an outage or a conflict. */
+[[nodiscard]] relmq_code relmq__sql_check_procedures(relmq__db *db, const relmq__sql_statement *s, relmq__error *err);
 
 /* --- inserts.c ------------------------------------------------------------------------------- */
 

@@ -10,6 +10,7 @@
 #include "base/utf8.h"
 #include "consumer/handlers/sql/batch.h"
 #include "consumer/transaction/done_cursor.h"
+#include "db/cause.h"
 
 enum {
 	WARNS_MS = 60000 /* a statement that has caused a warning is expected to do so for this long */
@@ -140,16 +141,16 @@ void relmq__sql_step_fail_with(batch *b, const step *s, const relmq__error *err)
 	const char *advice = has_met_key && lacks_once_per ? "; to drop repeats, set once_per" : "";
 
 	if (err->code == RELMQ_EDB)
-		d->handler.cause = relmq__db_cause_of((unsigned) err->native, err->sqlstate, err->text);
+		d->handler.cause = relmq__db_find_cause(b->db, (unsigned) err->native, err->sqlstate, err->text);
 
 	relmq_delivery_reason(d, "%s: %s%s", relmq__sql_step_name(s, name), without_statement(err), advice);
 	relmq__sql_batch_fail(b, s->message, refused ? RELMQ_REJECT : RELMQ_RETRY,
 	    its_own && s->role == RELMQ__STEP_EFFECT && s->messages == 1);
 }
 
-/* A required change is missing. That is a REJECT: "no stock left" is an answer, for which a saga should not wait
- * through its retries. The reason goes to other services, so it quotes the SQL only up to its first string, which
- * may be secret. */
+/* A required change is missing. The row may still be on its way, as with a foreign key, so the message is retried. But
+ * for a saga "no stock left" is an answer, which should not wait through the retries. The reason goes to other services,
+ * so it quotes the SQL only up to its first string, which may be secret. */
 static void fail_unchanged(batch *b, const step *s)
 {
 	enum { EXCERPT_MAX = 120 };
@@ -159,9 +160,11 @@ static void fail_unchanged(batch *b, const step *s)
 	while (n < EXCERPT_MAX && sql[n] >= ' ' && sql[n] <= '~' && sql[n] != '\'' && sql[n] != '"')
 		n++;
 
-	relmq_delivery_reason(b->ds[s->message], "%s changed no row: %.*s%s", relmq__sql_step_name(s, name), n, sql,
-	    sql[n] != '\0' ? "..." : "");
-	relmq__sql_batch_fail(b, s->message, RELMQ_REJECT, true);
+	relmq_delivery *d = b->ds[s->message];
+	d->handler.cause = RELMQ__CAUSED_BY_MESSAGE;
+	relmq_delivery_reason(
+	    d, "%s changed no row: %.*s%s", relmq__sql_step_name(s, name), n, sql, sql[n] != '\0' ? "..." : "");
+	relmq__sql_batch_fail(b, s->message, d->saga.role == RELMQ__ROLE_NONE ? RELMQ_RETRY : RELMQ_REJECT, true);
 }
 
 /* --- results --------------------------------------------------------------------------------- */

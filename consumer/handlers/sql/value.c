@@ -174,15 +174,15 @@ static const char *read_path(relmq__sql_source *s, const relmq__sql_part *param,
 	return NULL;
 }
 
-/* Decompresses the body only if the statement reads it as text or JSON. A binary column gets the bytes as they came. */
+/* Decompresses the body, and leaves out a byte order mark, only if the statement reads it as text or JSON. A binary column
+ * gets the bytes as they came. */
 static const char *read_body(relmq__sql_source *s, const relmq__sql_part *param, datum *v)
 {
 	const relmq__sql_type *type = &s->types[param - s->parts];
 	amqp_bytes_t body = s->body;
 	bool is_read = param->cast != RELMQ__CAST_NONE || s->uses[param - s->parts].parsed ||
 	    (type->family != RELMQ__FAMILY_UNKNOWN && !type->is_binary);
-	const char *wrong =
-	    is_read && !s->is_json ? relmq__encoding_decompress(s->d->msg, &s->decompressed, &body) : NULL;
+	const char *wrong = is_read && !s->is_json ? relmq__encoding_json(s->d->msg, &s->decompressed, &body) : NULL;
 	return wrong != NULL ? wrong : found(v, RELMQ__VALUE_BODY, body.bytes, body.len);
 }
 
@@ -238,7 +238,7 @@ bool relmq__sql_source_begin(relmq__sql_source *s, relmq_delivery *d, bool reads
 	if (!reads_json)
 		return true;
 
-	const char *wrong = relmq__encoding_decompress(d->msg, &s->decompressed, &s->body);
+	const char *wrong = relmq__encoding_json(d->msg, &s->decompressed, &s->body);
 	if (wrong != NULL)
 		relmq_delivery_reason(
 		    d, "payload with content_encoding %s %s", (const char *) relmq__encoding_of(d->msg).bytes, wrong);

@@ -69,7 +69,7 @@ CREATE PROCEDURE begins_anew (number INT, word VARCHAR(10), try INT, takes INT) 
   IF number MOD 10 = 2 THEN
     COMMIT;
     START TRANSACTION;
-  ELSEIF number MOD 10 = 6 THEN
+  ELSEIF number MOD 10 = 6 AND try = 1 THEN
     ROLLBACK;
     START TRANSACTION;
   END IF;

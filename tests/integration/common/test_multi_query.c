@@ -307,9 +307,9 @@ Test(multi_query, nothing_is_sent_ahead_through_a_proxy_with_its_own_ids, QUICK)
 	cr_expect_eq(run_two_ahead(RELMQ_OK), 2);
 }
 
-Test(multi_query, a_loss_between_two_answers_stops_sending_ahead, QUICK)
+/* The test costs two round trips, once. */
+Test(multi_query, a_killed_session_does_not_stop_sending_ahead, QUICK)
 {
-	cr_expect_eq(run_two_ahead(RELMQ_OK), 1);
 	lend_far();
 	(void) add("DO 0", RELMQ__MULTI_PLAIN);
 	(void) add_ahead("KILL CONNECTION_ID()");
@@ -317,23 +317,18 @@ Test(multi_query, a_loss_between_two_answers_stops_sending_ahead, QUICK)
 	(void) run(&far, RELMQ_EDB);
 
 	open_far(GATE_FAIR);
-	cr_expect_eq(run_two_ahead(RELMQ_OK), 2);
+	cr_expect_eq(run_two_ahead(RELMQ_OK), 3);
+	cr_expect_eq(run_two_ahead(RELMQ_OK), 1);
 }
 
-Test(multi_query, a_loss_before_any_answer_stops_sending_ahead_only_at_the_first_try, QUICK)
+Test(multi_query, a_proxy_that_drops_harmless_requests_too_stops_sending_ahead, QUICK)
 {
-	cr_expect_eq(run_two_ahead(RELMQ_OK), 1);
-	gate_misbehave(&proxy, GATE_CUT);
-	(void) run_two_ahead(RELMQ_EDB);
-	cr_expect_eq(far.class, RELMQ__DB_RECONNECT);
+	for (int lost = 0; lost < 2; lost++) {
+		open_far(GATE_NO_AHEAD);
+		(void) run_two_ahead(RELMQ_EDB);
+		cr_expect_eq(far.class, RELMQ__DB_RECONNECT);
+	}
 
-	open_far(GATE_FAIR);
-	cr_expect_eq(run_two_ahead(RELMQ_OK), 1);
-
-	open_far(GATE_FAIR);
-	gate_misbehave(&proxy, GATE_CUT);
-	(void) run_two_ahead(RELMQ_EDB);
-
-	open_far(GATE_FAIR);
+	open_far(GATE_NO_AHEAD);
 	cr_expect_eq(run_two_ahead(RELMQ_OK), 2);
 }

@@ -152,12 +152,12 @@ static void commit_in_a_service(void)
 	env_sql(&e, "INSERT INTO message_inbox (consumer, msg_id) VALUES ('q/relmq-handler', 'a1')");
 }
 
-Test(worker_errors, a_handler_that_begins_anew_commits_unless_a_service_has, QUICK)
+Test(worker_errors, a_handler_that_begins_anew_has_failed, QUICK)
 {
 	worker_open(C_HANDLER, "");
 	during_call = record_start_elsewhere;
 	(void) give("a1", "begin anew");
-	expect_end("done", "effects=a1 done=a1");
+	expect_end("DEFERRED", "waiting=a1");
 
 	worker_reset();
 	during_call = commit_in_a_service;

@@ -159,7 +159,7 @@ Test(worker_faults, a_handler_that_rolls_back_and_begins_anew)
 	worker_open(C_HANDLER, "");
 	while (next_round()) {
 		(void) give("a1", "begin anew");
-		EXPECT(ends_as("done", "effects=a1 done=a1"));
+		EXPECT(ends_as("DEFERRED", "waiting=a1"));
 	}
 }
 

@@ -1,4 +1,4 @@
-"""The sql handler's for_each, optional values, and the warning of JSON_TABLE."""
+"""The sql handler's for_each, optional values, and the refusal of JSON_TABLE."""
 
 import base64
 import gzip
@@ -160,14 +160,11 @@ class WithoutBroker(Orders):
         self.assertEqual(said.count("changed 1 row"), 10)
         self.assertIn(":item.qty is missing  <- the element has no such path; the nearest is :item.qti", said)
 
-    def test_setup_and_the_consumer_warn_of_json_table(self):
+    def test_json_table_on_a_parameter_is_refused(self):
         table = "INSERT INTO effects (o) SELECT n FROM JSON_TABLE({}, '$[*]' COLUMNS (n INT PATH '$')) j WHERE :attempt"
-        said = self.set_up(table.format("'[1]'"), table.format("COALESCE(NULL, :payload)"), "DO ':item'")
-        self.consume([2])
-        for text in said, self.daemon.log():
-            self.assertEqual(re.findall(r"statement (\d): JSON_TABLE on a parameter.*for_each", text), ["2"])
-            self.assertNotIn("inside quotes", text)
-        self.assertNotIn("JSON_TABLE", self.call("relmq", "parked", "list"))
+        self.set_up(table.format("'[1]'"), "DO ':item'")
+        self.config["consumer"]["queues"][0]["handler"]["statements"] = [table.format("COALESCE(NULL, :payload)")]
+        self.assertRegex(self.call("relmq-consumer", status=2), r"statement 1: JSON_TABLE on a parameter.*for_each")
 
 
 class Mistakes(Case):

@@ -38,17 +38,17 @@ Test(sql_changes, what_counts_as_a_change, QUICK)
 	    "CREATE TRIGGER audited AFTER UPDATE ON t FOR EACH ROW INSERT INTO audit VALUES (NEW.n)");
 	expect_verdict("UPDATE t SET v = 'b'", RELMQ_DONE, NULL);
 	expect_verdict("UPDATE t SET v = 'A'", RELMQ_DONE, NULL);
-	expect_verdict("UPDATE t SET v = 'a'", RELMQ_REJECT, "statement 1 changed no row: UPDATE t SET v = ...");
-	expect_verdict("UPDATE t SET v = 'b' WHERE n = 2", RELMQ_REJECT, NULL);
+	expect_verdict("UPDATE t SET v = 'a'", RELMQ_RETRY, "statement 1 changed no row: UPDATE t SET v = ...");
+	expect_verdict("UPDATE t SET v = 'b' WHERE n = 2", RELMQ_RETRY, NULL);
 	expect_verdict("DELETE FROM t", RELMQ_DONE, NULL);
-	expect_verdict("DELETE FROM t\nWHERE n = 2", RELMQ_REJECT, "statement 1 changed no row: DELETE FROM t...");
+	expect_verdict("DELETE FROM t\nWHERE n = 2", RELMQ_RETRY, "statement 1 changed no row: DELETE FROM t...");
 	expect_verdict("INSERT IGNORE INTO t (n) VALUES (2)", RELMQ_DONE, NULL);
-	expect_verdict("INSERT IGNORE INTO t (n) VALUES (1)", RELMQ_REJECT, NULL);
+	expect_verdict("INSERT IGNORE INTO t (n) VALUES (1)", RELMQ_RETRY, NULL);
 	expect_verdict("INSERT INTO t (n) VALUES (1)", RELMQ_RETRY, NULL);
-	expect_verdict("INSERT INTO t (v) SELECT v FROM t WHERE n = 2", RELMQ_REJECT, NULL);
+	expect_verdict("INSERT INTO t (v) SELECT v FROM t WHERE n = 2", RELMQ_RETRY, NULL);
 	expect_verdict("INSERT INTO t (n) VALUES (2) ON DUPLICATE KEY UPDATE v = 'a'", RELMQ_DONE, NULL);
 	expect_verdict("INSERT INTO t (n) VALUES (1) ON DUPLICATE KEY UPDATE v = 'b'", RELMQ_DONE, NULL);
-	expect_verdict("INSERT INTO t (n) VALUES (1) ON DUPLICATE KEY UPDATE v = 'a'", RELMQ_REJECT, NULL);
+	expect_verdict("INSERT INTO t (n) VALUES (1) ON DUPLICATE KEY UPDATE v = 'a'", RELMQ_RETRY, NULL);
 	expect_verdict("REPLACE INTO t (n, v) VALUES (1, 'a')", RELMQ_DONE, NULL);
 }
 
@@ -61,7 +61,7 @@ Test(sql_changes, each_message_of_a_batch_has_its_own_count)
 	run_sql("INSERT INTO t (n, v) VALUES (1, 'a')");
 	cr_assert_eq(
 	    open_required(&h, "INSERT INTO t (n, v) VALUES (1, :payload) ON DUPLICATE KEY UPDATE v = 'b'"), RELMQ_OK);
-	cr_expect_eq(run_together(h, ds, 2, &ran), RELMQ_REJECT);
+	cr_expect_eq(run_together(h, ds, 2, &ran), RELMQ_RETRY);
 	cr_expect(!ds[0]->worker.isolated && ds[1]->worker.isolated);
 	relmq__delivery_free(ds[0]);
 	relmq__delivery_free(ds[1]);
@@ -77,7 +77,7 @@ Test(sql_changes, without_batches_a_message_stops_before_what_no_rollback_undoes
 	relmq_delivery *d = deliver("m", "{}", BYTES("b"));
 	run_sql("CREATE TEMPORARY TABLE journal (changed INT PRIMARY KEY) ENGINE = MyISAM");
 	cr_assert_eq(relmq__handler_sql_open(&h, &s, &err), RELMQ_OK, "%s", err.text);
-	cr_expect_eq(h->ops->run(h, d, &db, &scratch), RELMQ_REJECT);
+	cr_expect_eq(h->ops->run(h, d, &db, &scratch), RELMQ_RETRY);
 	cr_expect_eq(number("SELECT COUNT(*) FROM journal"), 0);
 	run_sql("INSERT INTO t (n, v) VALUES (1, 'a')");
 	cr_expect_eq(h->ops->run(h, d, &db, &scratch), RELMQ_DONE, "%s", d->reason);

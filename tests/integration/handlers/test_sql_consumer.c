@@ -163,8 +163,9 @@ Test(sql_consumer, hostile_payloads, .fini = default_packets)
 Test(sql_consumer, orders_beyond_the_stock_are_parked_at_once, QUICK)
 {
 	consumer_open(&e,
-	    &(setup){ .handler = "{\"kind\":\"sql\",\"statements\":[\"INSERT INTO sold VALUES (:msg_id)\","
-	                         "{\"sql\":\"UPDATE stock SET n = n - 1 WHERE n > 0\",\"changes\":\"required\"}]}" });
+	    &(setup){ .queue = "\"max_attempts\":1",
+	        .handler = "{\"kind\":\"sql\",\"statements\":[\"INSERT INTO sold VALUES (:msg_id)\","
+	                   "{\"sql\":\"UPDATE stock SET n = n - 1 WHERE n > 0\",\"changes\":\"required\"}]}" });
 	env_sql(&e, "CREATE TABLE sold (id VARBINARY(99))");
 	env_sql(&e, "CREATE TABLE stock (n INT)");
 	env_sql(&e, "INSERT INTO stock VALUES (13)");

@@ -165,7 +165,7 @@ Test(sql_trips, a_failure_is_laid_at_its_message_and_statement)
 	like_messages(9, "1");
 	cr_assert_eq(trips_of_batch(), 1);
 	messages(9, "1", 4, "2");
-	expect_blame(4, RELMQ_REJECT, "statement 3 changed no row: UPDATE");
+	expect_blame(4, RELMQ_RETRY, "statement 3 changed no row: UPDATE");
 	messages(9, "1", 8, "\"one\"");
 	expect_blame(8, RELMQ_REJECT, "statement 3: :payload.x is no number");
 	messages(9, "1", 6, "}");
@@ -182,9 +182,9 @@ Test(sql_trips, the_first_failure_of_a_message_is_its_reason)
 {
 	use("!DELETE FROM t", "INSERT INTO stock VALUES (:payload.x, 0)", NULL);
 	like_messages(1, "1"); /* a duplicate */
-	expect_blame(0, RELMQ_REJECT, "statement 1 changed no row");
+	expect_blame(0, RELMQ_RETRY, "statement 1 changed no row");
 	like_messages(1, "1.5"); /* no whole number */
-	expect_blame(0, RELMQ_REJECT, "statement 1 changed no row");
+	expect_blame(0, RELMQ_RETRY, "statement 1 changed no row");
 }
 
 Test(sql_trips, no_warning_is_missed)
@@ -275,7 +275,7 @@ Test(sql_trips, a_procedure_commits_nothing_after_a_failed_check, GATE)
 	run_sql("CREATE PROCEDURE commits () COMMIT");
 	use("INSERT INTO t (n) VALUES (:payload.n)", "!DELETE FROM stock WHERE item = 2", "CALL commits()", NULL);
 	like_messages(9, "0");
-	expect_blame(0, RELMQ_REJECT, "statement 2 changed no row");
+	expect_blame(0, RELMQ_RETRY, "statement 2 changed no row");
 	run_sql("ROLLBACK");
 	cr_expect_eq(number("SELECT COUNT(*) FROM t"), 0);
 }

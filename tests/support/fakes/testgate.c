@@ -91,6 +91,13 @@ static void spoil_option(char *bytes, size_t n, int fault)
 		bytes[OPTION] = OFF;
 }
 
+/* A packet begins with three bytes of length, and its number. */
+static bool has_second_request(const unsigned char *bytes, size_t n)
+{
+	enum { HEAD = 4 };
+	return n > HEAD && HEAD + (size_t) (bytes[0] | bytes[1] << 8 | bytes[2] << 16) < n;
+}
+
 static bool pass_request(gate *g, gate_state *s, int i)
 {
 	int from = s->fds[1 + 2 * i].fd, to = s->fds[2 + 2 * i].fd;
@@ -98,6 +105,8 @@ static bool pass_request(gate *g, gate_state *s, int i)
 	ssize_t n = recv(from, bytes, sizeof(bytes), MSG_DONTWAIT);
 	size_t room = sizeof(g->heard) - g->heard_len;
 	if (n <= 0)
+		return false;
+	if (atomic_load(&g->fault) == GATE_NO_AHEAD && has_second_request((unsigned char *) bytes, (size_t) n))
 		return false;
 	atomic_fetch_add(&g->trips, s->answered[i]);
 	s->answered[i] = false;

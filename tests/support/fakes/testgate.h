@@ -14,6 +14,7 @@ typedef enum gate_fault {
 	GATE_DEAF,       /* passes the server's bytes and drops the client's */
 	GATE_SLOW,       /* the server gets 3 MB a second at most */
 	GATE_CUT,        /* loses the next answer and its connection, once */
+	GATE_NO_AHEAD,   /* drops a connection whose client sends a second request before the first answer */
 	GATE_STRIP_TLS,  /* removes the TLS capability from a database's greeting */
 	GATE_CUT_COMMIT, /* loses the answer to a worker's next COMMIT and its connection, once */
 	GATE_OLD,        /* turns JSON_TABLE into JSON_TUBLE, to act like an old database */

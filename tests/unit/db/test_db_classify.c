@@ -108,25 +108,18 @@ Test(db_classify, literals_are_hex)
 
 Test(db_classify, the_number_overrules_the_sqlstate_except_that_of_a_signal)
 {
-	cr_expect_eq(relmq__db_cause_of(1062, "23000", ""), RELMQ__CAUSED_BY_MESSAGE);
-	cr_expect_eq(
-	    relmq__db_cause_of(1062, "23000", "Duplicate entry '127' for key 't.n'"), RELMQ__CAUSED_BY_MESSAGE);
-	cr_expect_eq(
-	    relmq__db_cause_of(1062, "23000", "Duplicate entry '127' for key 'PRIMARY'"), RELMQ__CAUSED_BY_MESSAGE);
-	cr_expect_eq(
-	    relmq__db_cause_of(1062, "23000", "Duplicate entry '1270' for key 't.PRIMARY'"), RELMQ__CAUSED_BY_MESSAGE);
-	cr_expect_eq(relmq__db_cause_of(1062, "23000", "Duplicate entry '2147483647' for key 't.PRIMARY'"),
-	    RELMQ__CAUSED_BY_UNKNOWN);
-	cr_expect_eq(relmq__db_cause_of(167, "22003", ""), RELMQ__CAUSED_BY_DATABASE);
-	cr_expect_eq(relmq__db_cause_of(1052, "23000", ""), RELMQ__CAUSED_BY_DATABASE);
-	cr_expect_eq(relmq__db_cause_of(1146, "42S02", ""), RELMQ__CAUSED_BY_DATABASE);
-	cr_expect_eq(relmq__db_cause_of(1172, "42000", ""), RELMQ__CAUSED_BY_MESSAGE);
-	cr_expect_eq(relmq__db_cause_of(1064, "42000", ""), RELMQ__CAUSED_BY_UNKNOWN);
-	cr_expect_eq(relmq__db_cause_of(1242, "21000", ""), RELMQ__CAUSED_BY_MESSAGE);
-	cr_expect_eq(relmq__db_cause_of(1136, "21S01", ""), RELMQ__CAUSED_BY_DATABASE);
-	cr_expect_eq(relmq__db_cause_of(3819, "HY000", ""), RELMQ__CAUSED_BY_MESSAGE);
-	cr_expect_eq(relmq__db_cause_of(1364, "HY000", ""), RELMQ__CAUSED_BY_DATABASE);
-	cr_expect_eq(relmq__db_cause_of(1364, "45000", ""), RELMQ__CAUSED_BY_MESSAGE);
-	cr_expect_eq(relmq__db_cause_of(1105, "HY000", ""), RELMQ__CAUSED_BY_UNKNOWN);
-	cr_expect_eq(relmq__db_cause_of(1105, "", ""), RELMQ__CAUSED_BY_UNKNOWN);
+	cr_expect_eq(relmq__db_cause_of(1062, "23000"), RELMQ__CAUSED_BY_MESSAGE);
+	cr_expect_eq(relmq__db_cause_of(1222, "21000"), RELMQ__CAUSED_BY_DATABASE);
+	cr_expect_eq(relmq__db_cause_of(167, "22003"), RELMQ__CAUSED_BY_DATABASE);
+	cr_expect_eq(relmq__db_cause_of(1052, "23000"), RELMQ__CAUSED_BY_DATABASE);
+	cr_expect_eq(relmq__db_cause_of(1146, "42S02"), RELMQ__CAUSED_BY_DATABASE);
+	cr_expect_eq(relmq__db_cause_of(1172, "42000"), RELMQ__CAUSED_BY_MESSAGE);
+	cr_expect_eq(relmq__db_cause_of(1064, "42000"), RELMQ__CAUSED_BY_UNKNOWN);
+	cr_expect_eq(relmq__db_cause_of(1242, "21000"), RELMQ__CAUSED_BY_MESSAGE);
+	cr_expect_eq(relmq__db_cause_of(1136, "21S01"), RELMQ__CAUSED_BY_DATABASE);
+	cr_expect_eq(relmq__db_cause_of(3819, "HY000"), RELMQ__CAUSED_BY_MESSAGE);
+	cr_expect_eq(relmq__db_cause_of(1364, "HY000"), RELMQ__CAUSED_BY_DATABASE);
+	cr_expect_eq(relmq__db_cause_of(1364, "45000"), RELMQ__CAUSED_BY_MESSAGE);
+	cr_expect_eq(relmq__db_cause_of(1105, "HY000"), RELMQ__CAUSED_BY_UNKNOWN);
+	cr_expect_eq(relmq__db_cause_of(1105, ""), RELMQ__CAUSED_BY_UNKNOWN);
 }

@@ -101,7 +101,7 @@ class Schema(Case):
     def test_all_programs_judge_statements_alike(self):
         for config, status, text in [
                 (queue(sql_handler("DO :paylod.x")), 2, r"json:\d+: queue q: statement 1: .*:paylod"),
-                (queue(sql_handler("DO ':payload.x'")), 0, r"json:\d+: .*inside quotes"),
+                (queue(sql_handler("DO ':payload.x'")), 2, r"json:\d+: .*inside quotes"),
                 ({"checks": [CHECK | {"found": {"sql": "DELETE FROM t"}}]}, 2, r"json:\d+: checks.0..found.sql: must"),
                 ({"checks": [CHECK | {"expected": {"sql": "SELECT :key"}}]}, 2, "expected.sql: takes no parameters"),
                 ({"checks": [CHECK | {"repair": {"sql": REPAIR + "; DO 0"}}]}, 2, "repair.sql must be one statement"),

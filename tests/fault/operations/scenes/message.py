@@ -128,7 +128,7 @@ def handler_commits(it: Installation, handler: configs.Config) -> None:
 
 
 def procedure_begins_anew(it: Installation) -> None:
-    """One call of a batch commits and begins anew, and a later one rolls back and begins anew."""
+    """One call of a batch commits and begins anew, and a later one loses its first attempt by a rollback."""
     start_with_backlog(it, configs.call("begins_anew"), 0)
 
 

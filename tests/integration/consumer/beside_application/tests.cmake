@@ -1,6 +1,7 @@
 relmq_python_test(integration.beside_batches test_batches SERVERS)
 relmq_python_test(integration.beside_changes test_changes SERVERS)
 relmq_python_test(integration.beside_crashes test_crashes SERVERS)
+relmq_python_test(integration.beside_defaults test_defaults SERVERS)
 relmq_python_test(integration.beside_isolation test_isolation SERVERS)
 relmq_python_test(integration.beside_variables test_variables SERVERS)
 relmq_python_test(integration.beside_neighbours test_neighbours SERVERS TIMEOUT 900)

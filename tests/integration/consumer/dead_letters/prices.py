@@ -14,9 +14,9 @@ TABLES = """CREATE TABLE gates (name VARCHAR(30) PRIMARY KEY);
     CREATE TABLE changes (seq SERIAL PRIMARY KEY, product VARCHAR(300), version INT, gate VARCHAR(30),
                           FOREIGN KEY (gate) REFERENCES gates (name))"""
 CHANGE = "INSERT INTO changes (product, version, gate) "
-# A missing gate changes no row, which rejects the message at once.
-REJECTING = {"sql": CHANGE + "SELECT :payload.product, :payload.version, name FROM gates WHERE name = :payload.gate",
-             "changes": "required"}
+# A missing gate makes the server change a value, which rejects the message at once.
+REJECTING = (CHANGE.replace("INSERT", "INSERT IGNORE") + "SELECT :payload.product, IF(name IS NULL, 'closed',"
+             " :payload.version), name FROM (SELECT 1) one LEFT JOIN gates ON name = :payload.gate")
 # A missing gate breaks the foreign key, which is a RETRY.
 RETRYING = CHANGE + "VALUES (:payload.product, :payload.version, :payload.gate)"
 

@@ -22,11 +22,11 @@ class Ended(InPlugin, Orders):
         self.run_each(message("b", 42))
         self.assertEqual(self.sql(EFFECTS), "42:placed:b")
 
-    def test_a_handler_that_rolls_back_and_begins_anew_has_done_its_step(self):
+    def test_a_handler_that_rolls_back_and_begins_anew_has_not_done_its_step(self):
         self.use()
         self.consumer()
-        self.run_each(message("a", 42, before=["ROLLBACK", "BEGIN"]), message("b", 42))
-        self.assertEqual((self.sql(EFFECTS), self.sql(DROPPED)), ("42:placed:a", "b<a"))
+        self.run_each(message("a", 42, after=["ROLLBACK", "BEGIN"]), message("b", 42))
+        self.assertEqual((self.sql(EFFECTS), list(self.parked())), ("42:placed:b", ["a"]))
 
     def test_the_next_message_waits_for_a_handler_that_has_committed_and_still_runs(self):
         self.configure(consumer={"prefetch": 1})

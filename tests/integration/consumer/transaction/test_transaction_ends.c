@@ -8,8 +8,9 @@
 
 enum { MESSAGES = 60 };
 
-#define BAD   "m-000040"
-#define FAILS "SIGNAL SQLSTATE '45000'"
+#define BAD    "m-000040"
+#define HIDDEN "sql.reads_procedures=0" /* or the handler is refused at the start */
+#define FAILS  "SIGNAL SQLSTATE '45000'"
 
 static env e;
 
@@ -62,15 +63,15 @@ static void set_up_procedure(const char *for_the_bad)
 static proc start_procedure(const char *for_the_bad)
 {
 	set_up_procedure(for_the_bad);
-	return consumer_start(&e, NULL);
+	return consumer_start(&e, HIDDEN);
 }
 
 Test(transaction_ends, a_kill_after_a_commit_repeats_one_message_and_status_names_it, GATE)
 {
 	set_up_procedure("COMMIT");
-	proc p = consumer_start(&e, "consumer.handler_ended=kill@1");
+	proc p = consumer_start(&e, HIDDEN ",consumer.handler_ended=kill@1");
 	cr_assert_eq(proc_wait(&p, SOON_MS), 128 + 9);
-	p = consumer_start(&e, NULL);
+	p = consumer_start(&e, HIDDEN);
 	EVENTUALLY(SOON_MS, effects_of(&e, BAD) == 2);
 	expect_none_lost(&p, 0, "message " BAD " may take effect twice");
 	cr_expect_eq(effects(&e), MESSAGES + 1);
@@ -100,7 +101,8 @@ Test(transaction_ends, a_procedure_fails_in_a_transaction_of_its_own, GATE)
 Test(transaction_ends, a_procedure_rolls_back_and_begins_anew, GATE)
 {
 	proc p = start_procedure("ROLLBACK; START TRANSACTION");
-	expect_none_lost(&p, 0, "the handler rolled back");
+	expect_none_lost(&p, 1, "the handler rolled back");
+	cr_expect_eq(effects_of(&e, BAD), 0);
 }
 
 Test(transaction_ends, a_plain_commit_is_a_problem_until_an_hour_after_the_consumer, GATE)

@@ -40,23 +40,29 @@ class Uncertain(Shop):
         self.assertRegex(self.handle(1), "m1: .*its answer was lost")
         self.assertEqual(self.count("effects"), 0)
 
-    def test_a_member_of_emit_that_is_ignored(self):
+    def until_failed(self, n, reason):
+        self.send([n])
+        self.consume_until(f"message_failure WHERE msg_id = 'm{n}' AND LOCATE('{reason}', reason)", 1)
+        self.assertEqual(self.count(f"message_inbox WHERE consumer = 'orders' AND msg_id = 'm{n}' AND state = 1"), 0)
+
+    def test_an_unknown_member_of_emit_is_no_success(self):
         def emit(n, **members):
             answer = json.dumps({"id": f"m{n}", "verdict": "done", "emit": [{"routing_key": "mail"} | members]})
             command = ["sh", "-c", 'while read -r _; do printf "%s\\n" "$0"; done', answer]
-            self.use("orders", handler={"kind": "exec", "command": command})
-            return self.handle(n)
+            self.use("orders", handler={"kind": "exec", "command": command}, max_attempts=1)
 
-        self.assertEqual(emit(1, body="hello", key="anna", mandatory=False, headers={}, note=None), "")
-        self.assertRegex(emit(2, payload="hello"), "m2: .*unknown member")
-        self.assertEqual(self.count("message_outbox WHERE routing_key = 'mail' AND payload = ''"), 1)
+        emit(1, body="hello", key="anna", mandatory=False, headers={}, note=None)
+        self.assertEqual(self.handle(1), "")
+        emit(2, payload="hello")
+        self.until_failed(2, "emit[0].payload: is unknown")
+        self.assertEqual(self.count("message_outbox WHERE routing_key = 'mail' AND payload = ''"), 0)
 
-    def test_a_header_that_hides_the_body(self):
+    def test_a_header_that_hides_the_body_is_no_success(self):
         web = self.enterContext(socketserver.TCPServer(("127.0.0.1", 0), Malformed))
         threading.Thread(target=web.serve_forever, args=[0.01]).start()
         self.addCleanup(web.shutdown)
-        self.use("orders", handler={"kind": "http", "url": f"http://127.0.0.1:{web.server_address[1]}/"})
-        self.assertRegex(self.handle(1), "m1: .*malformed header")
+        self.use("orders", handler={"kind": "http", "url": f"http://127.0.0.1:{web.server_address[1]}/"}, max_attempts=1)
+        self.until_failed(1, "a malformed header hides")
 
     def test_two_queues_with_one_name(self):
         services, files, consumers = {}, {}, {}

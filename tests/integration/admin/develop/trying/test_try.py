@@ -72,7 +72,7 @@ class Sql(Trial):
         self.set_up(sql_queue("orders", PLACE.replace("?", ""), required, EMIT))
         for payload, text in [
                 ('{"id": 1, "note": ""}', "outcome: retry in 1s: statement 1: error 1062"),
-                ('{"id": 2, "note": ""}', "changed 0 rows\noutcome: parked: statement 2 changed no row"),
+                ('{"id": 2, "note": ""}', "changed 0 rows\noutcome: retry in 1s: statement 2 changed no row"),
                 ('{"id": "x", "note": ""}', "outcome: parked: statement 1: :payload.id "),
                 ('{"id": 2, "notes": ""}', ":payload.note is missing  <- the payload has no such path; the nearest is"),
                 ("--text=x", "outcome: parked: payload is not JSON")]:

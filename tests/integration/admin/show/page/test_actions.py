@@ -318,7 +318,7 @@ class Actions(System):
         self.sql("CREATE TABLE gates AS SELECT 'open' AS name; CREATE TABLE effects (seq SERIAL, msg_id VARCHAR(9))")
         effect = {"sql": "INSERT INTO effects (msg_id) SELECT :msg_id FROM gates WHERE name = :payload.gate",
                   "changes": "required"}
-        shop.sections["consumer"]["queues"][0] |= {"on_retry": "hold_key", "on_park": "hold_key",
+        shop.sections["consumer"]["queues"][0] |= {"on_retry": "hold_key", "on_park": "hold_key", "max_attempts": 1,
                                                    "handler": {"kind": "sql", "statements": [effect]}}
         self.insert("INSERT INTO message_outbox (routing_key, msg_id, business_key, payload)"
                     " VALUES ('orders', %s, %s, JSON_OBJECT('gate', %s))",

@@ -1,0 +1,145 @@
+"""What teams have or do, and what once gave a wrong result under the default settings."""
+
+import json
+
+from tests.rig import gate, quick
+
+from .shop import KINDS, Shop
+
+EFFECTS = "SELECT GROUP_CONCAT(n ORDER BY n) FROM effects"
+STORE = "INSERT INTO effects (n) VALUES (:payload.n)"
+PARKED = "SELECT COUNT(*) FROM message_parked"
+
+
+class Defaults(Shop):
+    servers = ("mysql",)
+
+    def prepare(self):
+        super().prepare()
+        self.sql("CREATE TABLE effects (n INT)")
+
+    def send(self, payload, key=""):
+        self.sql("INSERT INTO message_outbox (routing_key, business_key, payload) VALUES ('q', %s, %s)", key, payload)
+
+
+class Procedures(Defaults):
+    def verdict_on(self, body):
+        """What setup says of a handler that reaches this code through two procedures."""
+        self.sql("DROP PROCEDURE IF EXISTS `credit`")
+        self.session().cursor().execute(f"{self.create} `credit` () {body}")
+        return self.use(STORE, "CALL book()")
+
+    def prepare(self):
+        super().prepare()
+        self.create = f"CREATE DEFINER = {self.config['mysql']['user']} PROCEDURE"  # so that relmq may read it
+        self.sql(f"{self.create} book () IF FALSE THEN CALL book(); ELSE CALL `{self.name}`.Credit; END IF")
+
+    @quick
+    def test_a_procedure_with_its_own_commit_is_refused_at_the_start(self):
+        refusal = "statement 2: COMMIT in procedure Credit would end the transaction"
+        self.assertIn(refusal, self.verdict_on("BEGIN INSERT INTO effects VALUES (100); COMMIT; END"))
+        self.assertIn(refusal, self.call("relmq-consumer", status=2))
+
+    def test_each_way_to_end_the_transaction(self):
+        for body in ("commit", "START TRANSACTION", "ROLLBACK WORK AND NO CHAIN", "TRUNCATE effects",
+                     "CREATE TABLE t (n INT)", "BEGIN DO 0; /* now */ DROP TABLE IF EXISTS t; END",
+                     "BEGIN DECLARE EXIT HANDLER FOR SQLEXCEPTION ROLLBACK; DO 0; END",
+                     "BEGIN DECLARE EXIT HANDLER FOR 1062 ROLLBACK; DO 0; END",
+                     "again: LOOP ANALYZE TABLE effects; END LOOP"):
+            self.assertIn("would end the transaction", self.verdict_on(body), body)
+
+    def test_code_that_only_looks_so(self):
+        self.sql(f"CREATE TABLE builds (commit INT, start INT); {self.create} effects () COMMIT")
+        for body in ("BEGIN SAVEPOINT s; ROLLBACK TO s; ROLLBACK WORK TO SAVEPOINT s; END", "DO 'COMMIT;'",
+                     "BEGIN CREATE TEMPORARY TABLE t (n INT); DROP TEMPORARY TABLE t; END", "DO TRUNCATE(1.5, 0)",
+                     "BEGIN PREPARE s FROM 'DO 0'; DROP PREPARE s; END", "BEGIN DO 0; -- COMMIT;\n END",
+                     "BEGIN UPDATE builds SET start = CASE WHEN 1 THEN commit ELSE start END ORDER BY commit; END"):
+            self.assertNotIn("would end", self.verdict_on(body), body)
+
+
+class Results(Defaults):
+    @gate
+    def test_a_c_handler_that_rolls_back_and_begins_anew_is_not_done(self):
+        self.use(STORE, "ROLLBACK", "BEGIN", kind="plugin", max_attempts=2, tiers=["100ms"])
+        self.write(*range(10))
+        self.start("relmq", "run")
+        self.until_sql(PARKED, 10)
+        self.assertEqual(self.number("SELECT COUNT(*) FROM message_inbox WHERE state = 1"), 0)
+
+    @gate
+    def test_a_payment_that_comes_before_its_order_is_retried(self):
+        self.use({"sql": "UPDATE effects SET n = -n WHERE n = :payload.n", "changes": "required"}, tiers=["100ms", "1h"])
+        self.write(7)
+        self.start("relmq", "run")
+        self.until_sql("SELECT attempts FROM message_deferred", 2)
+        self.sql("INSERT INTO effects VALUES (7); UPDATE message_deferred SET next_attempt_at = NOW()")
+        self.until_sql(EFFECTS, "-7")
+
+    @gate
+    def test_json_with_a_byte_order_mark(self):
+        self.sql("CREATE TABLE documents (doc JSON, raw BLOB)")
+        body = b"\xef\xbb\xbf" + json.dumps({"n": 7}).encode()
+
+        self.use(STORE, key_from="payload.n", once_per="payload.n")
+        self.send(body)
+        process = self.start("relmq", "run")
+        self.until_sql(EFFECTS, 7)
+        self.stop(process)
+
+        self.use("INSERT INTO documents VALUES (:payload, :payload)")
+        self.send(body)
+        self.start("relmq", "run")
+        self.until_sql("SELECT JSON_EXTRACT(doc, '$.n'), HEX(raw) FROM documents", f"7 {body.hex().upper()}")
+
+    def test_a_time_finds_the_row_that_it_has_stored(self):
+        self.sql("CREATE TABLE bookings (at DATETIME, clock TIME(1), n INT DEFAULT 0)")
+        self.use("INSERT INTO bookings (at, clock) VALUES (:payload.at, :payload.clock)",
+                 "UPDATE bookings SET n = n + 1 WHERE at = :payload.at AND clock IN (:payload.clock)",
+                 "UPDATE bookings SET n = n + 10 WHERE at < :payload.at")
+        self.send(json.dumps({"at": "2027-05-06T12:00:00.567Z", "clock": "12:00:00.567"}))
+        self.start("relmq", "run")
+        self.until_sql("SELECT n FROM bookings", 11)
+
+    def test_an_auto_increment_column_that_runs_out_costs_no_attempt(self):
+        for kind in KINDS:
+            self.sql("DROP TABLE effects;"
+                     "CREATE TABLE effects (id TINYINT AUTO_INCREMENT, n INT PRIMARY KEY, UNIQUE KEY serial (id));"
+                     "INSERT INTO effects VALUES (127, 0)")
+            self.use(STORE, kind=kind, max_attempts=2, tiers=["100ms"])
+            self.write(1)
+            process = self.start("relmq", "run", fail="breaker.refusal_ms=1")
+            self.until(lambda: self.number("SELECT COALESCE(MAX(attempts + (judged_at IS NOT NULL)), 0)"
+                                           " FROM message_deferred"))
+            self.until(lambda: "statement-fails" in self.capture("relmq", "status", "--json", status=(0, 3)).stdout)
+
+            self.sql("ALTER TABLE effects MODIFY id INT AUTO_INCREMENT")
+            self.until_sql(EFFECTS, "0,1")
+            self.stop(process)
+            self.assertEqual(self.number(PARKED), 0, kind)
+
+    def test_a_message_that_repeats_the_highest_value_of_a_type_is_parked(self):
+        self.sql("DROP TABLE effects; CREATE TABLE effects (id TINYINT AUTO_INCREMENT UNIQUE, n TINYINT PRIMARY KEY);"
+                 "INSERT INTO effects (n) VALUES (127)")
+        self.use(STORE, max_attempts=2, tiers=["100ms"])
+        self.write(127, 127, 127)
+        self.start("relmq", "run")
+        self.until_sql(PARKED, 3)
+
+
+class Servers(Defaults):
+    def test_the_settings_that_a_session_inherits(self):
+        self.keep_session()  # the test's own session inherits nothing
+        for name, value in (("sql_safe_updates", 1), ("sql_select_limit", 1), ("max_join_size", 1),
+                            ("completion_type", "RELEASE"), ("sql_auto_is_null", 1), ("max_error_count", 0),
+                            ("sql_quote_show_create", 0)):
+            self.set_global(name, value)
+
+        self.use("INSERT IGNORE INTO effects (n) SELECT CONCAT(:payload.n, '')", "UPDATE stops SET passed = passed + 1")
+        self.write(*range(20), "no number")
+        self.start("relmq", "run")
+        self.until_sql("SELECT COUNT(*), SUM(n) FROM effects", "20 190")
+        self.until_sql(PARKED, 1)
+
+        self.call("relmq", "parked", "drop", "--all", "--yes", "1", "--save", self.folder / "dropped")
+        self.until_sql("SELECT COUNT(*) FROM message_outbox", 0)
+        self.call("relmq", "status")
