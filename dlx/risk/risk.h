@@ -1,5 +1,5 @@
-/* dlx/risk/risk.h - decides whether the replay of a parked message could repeat an effect, lose its own, or undo a later
- * one. The consumer asks it before a replay runs. The commands and the page ask it beforehand. Knows no source of
+/* dlx/risk/risk.h - decides whether the replay of a parked message could repeat an effect, lose its own, or undo a
+ * later one. The consumer asks it before a replay runs. The commands and the page ask it beforehand. Knows no source of
  * messages. */
 #ifndef RELMQ_DLX_RISK_RISK_H
 #define RELMQ_DLX_RISK_RISK_H
@@ -40,8 +40,8 @@ typedef struct relmq__risk_facts { /* zero: nothing is read yet */
 	relmq__overtaking_facts order;
 } relmq__risk_facts;
 
-/** Replaces the facts by those for all replays to `queue`. `reaches_others`: the replays pass an exchange, so the memory
- *  of every queue counts. `facts` is usable after a failure too, and must then be freed. */
+/** Replaces the facts by those for all replays to `queue`. `reaches_others`: the replays pass an exchange, so the
+ *  memory of every queue counts. `facts` is usable after a failure too, and must then be freed. */
 [[nodiscard]] relmq_code relmq__risk_read(relmq__risk_facts *facts, relmq__db *db, const relmq__settings *s,
     const char *queue, bool reaches_others, relmq__error *err);
 /** The same for the queue's consumer, which reads facts->order itself, and only for the replays that it has. */

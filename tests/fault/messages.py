@@ -227,8 +227,8 @@ class MessageWorld(World):
 
     def replay(self, *which, killed_after=None, fail_point=""):
         with self.hands:
-            return self.tool("relmq", "parked", "replay", "--yes", *which, killed_after=killed_after,
-                             fail_point=fail_point)
+            return self.tool("relmq", "parked", "replay", "--out-of-order", "--yes", *which,
+                             killed_after=killed_after, fail_point=fail_point)
 
     def replay_until_killed(self, fail_point: str) -> bool:
         """False if the replay has ended before that point, as when no key is held."""

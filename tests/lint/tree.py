@@ -71,7 +71,7 @@ DOORS = {
     "admin/": ("consumer/handlers/saga/operate.h", "consumer/daemon.h", "publisher/daemon.h",
                "consumer/trial/trial.h", "dlx/commands/commands.h", "dlx/ladder/ladder.h", "dlx/operate/operate.h",
                "consumer/inbox/preempt.h", "dlx/table/parked_json.h"),
-    "consumer/": ("dlx/ladder/", "dlx/table/"),  # it sends failed messages into the ladder and the table
+    "consumer/": ("dlx/ladder/", "dlx/risk/", "dlx/table/"),  # it parks messages, and judges their replays
 }
 REVIEW = "consumer/review.h"  # each program's main.c, and relmq, check the whole configuration through it
 INCLUDE_ROOTS = ["", "common", "include", "tests"]

@@ -11,6 +11,7 @@
 #include "mq/fields.h"
 #include "mq/table.h"
 #include "outbox/edit.h"
+#include "records/message/replay.h"
 
 enum { SHORTSTR_MAX = 255, PRIORITY_MAX = 255 };
 
@@ -179,12 +180,15 @@ static bool check_routing_headers(const draft *d)
 	return true;
 }
 
-/* Also drops the headers in which a retried message keeps its first destination. A handler that copies its message's
- * headers into a new row would give the next handler the wrong exchange and routing key. */
+/* Also drops the headers that mark a replay, and those in which a retried message keeps its first destination. A
+ * handler that copies its message's headers into a new row would make that row a replay with the wrong destination. */
 static bool set_headers(const draft *d, const relmq__row_columns *c)
 {
-	static const char *const reserved[] = { "x-relmq-exchange", "x-relmq-routing-key", "x-relmq-key",
-		"x-relmq-created-us", "x-relmq-due-us" };
+	enum { KEY = 4, CREATED, DUE };
+	static const char *const reserved[] = {
+		RELMQ__REPLAY_H_REPLAYED, "x-relmq-reason", "x-relmq-exchange",
+		"x-relmq-routing-key", [KEY] = "x-relmq-key", [CREATED] = "x-relmq-created-us", [DUE] = "x-relmq-due-us"
+	};
 	amqp_table_entry_t added[3];
 	size_t n = 0;
 	char why[160] = "";
@@ -194,14 +198,15 @@ static bool set_headers(const draft *d, const relmq__row_columns *c)
 		return refuse(d, "headers: ", why);
 
 	if (c->business_key.len > 0)
-		added[n++] =
-		    relmq__entry_text(reserved[2], relmq__msg_bytes(d->msg, c->business_key.data, c->business_key.len));
-	added[n++] = relmq__entry_int(reserved[3], (int64_t) c->created_us);
+		added[n++] = relmq__entry_text(
+		    reserved[KEY], relmq__msg_bytes(d->msg, c->business_key.data, c->business_key.len));
+	added[n++] = relmq__entry_int(reserved[CREATED], (int64_t) c->created_us);
 	bool scheduled = c->due_us > c->created_us; /* consumers do not count the planned wait as latency */
 	if (scheduled)
-		added[n++] = relmq__entry_int(reserved[4], (int64_t) c->due_us);
+		added[n++] = relmq__entry_int(reserved[DUE], (int64_t) c->due_us);
 
-	return relmq__msg_edit_headers(d->msg, reserved, scheduled ? 5 : 4, added, n) && check_routing_headers(d);
+	return relmq__msg_edit_headers(d->msg, reserved, scheduled ? DUE + 1 : DUE, added, n) &&
+	    check_routing_headers(d);
 }
 
 /* A message that is resent to one queue names its first destination as a retried one does, and reaches no other. */

@@ -106,7 +106,8 @@ static void add_parked_again(relmq__buf *sql)
 	relmq__buf_addf(sql,
 	    "state_at = IF(state = %d OR state = VALUES(state) AND queue = VALUES(queue), state_at, NOW(6)),"
 	    " state = IF(state = %d, state, VALUES(state)), queue = VALUES(queue),"
-	    " copy_created_us = VALUES(copy_created_us), copy_hash = VALUES(copy_hash), copy_failed_at = failed_at, " BEGIN_WATCH,
+	    " copy_created_us = VALUES(copy_created_us), copy_hash = VALUES(copy_hash), copy_failed_at = failed_at,"
+	    " " BEGIN_WATCH,
 	    RELMQ__FAILURE_DONE, RELMQ__FAILURE_DONE);
 }
 

@@ -93,9 +93,9 @@ void relmq__failure_begin_select(const relmq__db *db, relmq__buf *sql);
 [[nodiscard]] relmq_code relmq__failure_exists(
     relmq__db *db, const char *consumer, amqp_bytes_t id, bool *exists, relmq__error *err);
 enum { RELMQ__PARKED_ID, RELMQ__PARKED_ORDER_HASH, RELMQ__PARKED_LAST_DROP_US };
-/** Reads up to `most` ids of the queue's parked messages, up to `most` hashes of its watched keys, and the time at which
- *  a message of the queue was last dropped, in microseconds since 1970. Each row has one of these, and NULL in the other
- *  columns. Waits at most a second for a locked table. */
+/** Reads up to `most` ids of the queue's parked messages, up to `most` hashes of its watched keys, and the time at
+ *  which a message of the queue was last dropped, in microseconds since 1970. Each row has one of these, and NULL in
+ *  the other columns. Waits at most a second for a locked table. */
 [[nodiscard]] relmq_code relmq__failure_read_parked(
     relmq__db *db, const char *queue, const char *consumer, int most, MYSQL_RES **rows, relmq__error *err);
 /** Counts, up to `most`, the messages that should be in the queue's parking queue by now. */

@@ -14,6 +14,8 @@
 #include "records/message/source.h"
 #include "records/message/successes.h"
 
+#define FINISHED_US RELMQ__TIMESTAMP_US("processed_at")
+
 enum { SEARCH_ROWS = 100'000, SECOND_US = 1'000'000 };
 
 /* SQL: when the message of the row `f` was parked; NULL: not known. Before 0.8.0 that was not recorded, and the first
@@ -181,11 +183,10 @@ relmq_code relmq__overtaking_search_inbox(
 		after_us = 0;
 
 	relmq_code code = relmq__db_askf(db, &res, err,
-	    "SELECT business_key_hash, " RELMQ__EPOCH_US(
-	        "processed_at") ", " HAS_EFFECT ", (SELECT " PARKED_US
-	                        " FROM message_failure f FORCE INDEX (PRIMARY) WHERE f.consumer = i.consumer AND f.msg_id = i.msg_id)"
-	                        " FROM message_inbox i FORCE INDEX (processed_at) WHERE consumer = %s:bytes"
-	                        " AND processed_at > " RELMQ__MOMENT " ORDER BY processed_at DESC LIMIT %lld",
+	    "SELECT business_key_hash, " FINISHED_US ", " HAS_EFFECT ", (SELECT " PARKED_US
+	    " FROM message_failure f FORCE INDEX (PRIMARY) WHERE f.consumer = i.consumer AND f.msg_id = i.msg_id)"
+	    " FROM message_inbox i FORCE INDEX (processed_at) WHERE consumer = %s:bytes"
+	    " AND processed_at > " RELMQ__MOMENT " ORDER BY processed_at DESC LIMIT %lld",
 	    consumer, (long long) relmq__max(after_us, RELMQ__PARKED_LONG_AGO_US), (long long) most);
 	if (code != RELMQ_OK)
 		return code;
@@ -240,7 +241,8 @@ static bool is_overtaken_by_follower(const relmq__overtaking_facts *facts, const
 	return false;
 }
 
-/* The message was parked between order->parked_us and `latest_us`. An effect in between may be of an earlier message. */
+/* The message was parked between order->parked_us and `latest_us`. An effect in between may be of an earlier
+ * message. */
 static void judge_unwatched(
     const relmq__overtaking_facts *facts, const relmq__dead_letter *letter, int64_t latest_us, relmq__overtaking *order)
 {

@@ -76,8 +76,8 @@ const relmq__follower *relmq__overtaking_followers(
 
 /* --- watching, by consumers -------------------------------------------------------------------- */
 
-/** Adds those of the list (db/list.h) `order_hashes` to `watched` whose key has a watched dead letter. Waits at most a second for a locked
- *  table. */
+/** Adds those of the list (db/list.h) `order_hashes` to `watched` whose key has a watched dead letter. Waits at most a
+ *  second for a locked table. */
 [[nodiscard]] relmq_code relmq__overtaking_find_watched(
     relmq__db *db, const char *consumer, const relmq__buf *order_hashes, relmq__idset *watched, relmq__error *err);
 

@@ -1,5 +1,5 @@
-/* consumer/handlers/sql/procedures.c - follows a statement's CALLs through the procedures that the account may read, and
- * finds a statement there that ends the transaction. Functions and triggers cannot have one. */
+/* consumer/handlers/sql/procedures.c - follows a statement's CALLs through the procedures that the account may read,
+ * and finds a statement there that ends the transaction. Functions and triggers cannot have one. */
 #include <stdio.h>
 #include <string.h>
 
@@ -45,8 +45,8 @@ static bool precedes_statement(token t)
 	return t.kind == RELMQ__SQL_QUOTED ? *t.at != '`' : t.kind == RELMQ__SQL_WORD && *t.at >= '0' && *t.at <= '9';
 }
 
-/* Whether the statement that may begin with `first` ends the transaction. Several of these words are not reserved, so the
- * next ones must tell a statement from a column or a function. */
+/* Whether the statement that may begin with `first` ends the transaction. Several of these words are not reserved, so
+ * the next ones must tell a statement from a column or a function. */
 static bool ends_transaction(token first, const char *end)
 {
 	token second = next(first, end);

@@ -149,8 +149,8 @@ void relmq__sql_step_fail_with(batch *b, const step *s, const relmq__error *err)
 }
 
 /* A required change is missing. The row may still be on its way, as with a foreign key, so the message is retried. But
- * for a saga "no stock left" is an answer, which should not wait through the retries. The reason goes to other services,
- * so it quotes the SQL only up to its first string, which may be secret. */
+ * for a saga "no stock left" is an answer, which should not wait through the retries. The reason goes to other
+ * services, so it quotes the SQL only up to its first string, which may be secret. */
 static void fail_unchanged(batch *b, const step *s)
 {
 	enum { EXCERPT_MAX = 120 };

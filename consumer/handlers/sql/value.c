@@ -174,8 +174,8 @@ static const char *read_path(relmq__sql_source *s, const relmq__sql_part *param,
 	return NULL;
 }
 
-/* Decompresses the body, and leaves out a byte order mark, only if the statement reads it as text or JSON. A binary column
- * gets the bytes as they came. */
+/* Decompresses the body, and leaves out a byte order mark, only if the statement reads it as text or JSON. A binary
+ * column gets the bytes as they came. */
 static const char *read_body(relmq__sql_source *s, const relmq__sql_part *param, datum *v)
 {
 	const relmq__sql_type *type = &s->types[param - s->parts];

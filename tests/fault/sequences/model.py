@@ -16,6 +16,7 @@ GIVEN_UP = "nothing takes effect that was given up, or never subscribed to"
 NAMED = "no loss stays unnamed"
 ONCE_PER = "with once_per a request takes effect once, and only its repeats are dropped"
 ORDER = "with on_park a key keeps its order, and waits while its message is parked"
+OVERTAKEN = "a replay does not undo a later message of its key, unless a person says so"
 RUNS = "each command runs as it stands"
 
 PLAIN_EVENTS = frozenset(EVENTS[::2])
@@ -99,6 +100,8 @@ class Model:
         self.next_turn = itertools.count()
         self.is_parked_by_hand = False  # since the last sight
         self.held: set[Pair] = set()  # were seen waiting behind a parked message
+        self.ever_parked: set[Pair] = set()
+        self.overtaken: set[Pair] = set()  # a later message of the key has taken effect while these were parked
         self.last = Sight(collections.Counter())
 
     def pairs(self, *fates: Fate, queue: str = "") -> list[Pair]:
@@ -145,6 +148,7 @@ class Model:
             if queue == PLAIN:
                 self.for_plain[pair] += 1
                 continue
+            self.overtaken.discard(pair)  # the new copy is no replay
             if names > 1:
                 self.twins.add(pair)
             if pair not in self.fates or self.fates[pair] == Fate.DROPPED:
@@ -177,8 +181,11 @@ class Model:
             if writer in ("", self.messages[pair[1]].writer):
                 self.blows.setdefault(pair, blow)
 
-    def replay(self, queue: str) -> None:
-        self.fates |= dict.fromkeys(self.pairs(Fate.PARKED, queue=queue), Fate.OWED)
+    def replay(self, queue: str, out_of_order: bool = False) -> None:
+        replayed = self.pairs(Fate.PARKED, queue=queue)
+        self.fates |= dict.fromkeys(replayed, Fate.OWED)
+        if out_of_order:
+            self.overtaken.difference_update(replayed)
 
     def park_by_hand(self) -> None:
         """The command may have taken messages from behind the first of their key."""
@@ -291,6 +298,19 @@ class Model:
         self.held.update(pair for pair in sight.waiting & self.turns.keys()
                          if self._earlier(pair, self.pairs(Fate.PARKED)))
 
+    def _see_overtaking(self, sight: Sight) -> None:
+        """Call before the fates change. A message that has been parked keeps its earlier place, so it overtakes nothing
+        for sure. During a rename, the other name's copy of an event may still take effect."""
+        effects = [pair for pair in sight.effects - self.effects if pair[0] != PLAIN]
+        if undoing := self.overtaken.intersection(effects):
+            raise Broken(OVERTAKEN, "a message took effect after a later one had overtaken it", undoing)
+
+        parked = [pair for pair in self.pairs(Fate.PARKED) if pair in sight.parked and pair not in self.twins]
+        for later in set(effects) - self.ever_parked:
+            self.overtaken.update(self._of_same_key(later, parked))
+        self.overtaken &= sight.parked
+        self.ever_parked |= sight.parked
+
     def unseen(self, sight: Sight) -> list[Pair]:
         """The messages that are nowhere, although nothing has destroyed them."""
         explained = sight.parked.union(sight.waiting, sight.effects, sight.duplicates, self.blows, self.optional)
@@ -306,6 +326,7 @@ class Model:
             self._expect_repeat(pair, sight.duplicates[pair])
         if unseen := self.unseen(sight):
             raise Broken(ONCE, "a message has vanished", unseen)
+        self._see_overtaking(sight)
         holders = [pair for pair in self.pairs(Fate.PARKED) if pair in self.turns and pair in sight.parked]
         for pair in self.pairs(*OPEN):
             if pair in sight.effects:

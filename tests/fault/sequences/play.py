@@ -303,6 +303,11 @@ class Play:
             self.model.replay(queue)
         return is_done
 
+    def replay_out_of_order(self, queue: str) -> bool:
+        if is_done := self._operate(queue, self.model.last.parked, "parked replay --out-of-order --yes"):
+            self.model.replay(queue, out_of_order=True)
+        return is_done
+
     def drop(self, queue: str) -> bool:
         if queue not in self.model.entries or not any(pair[0] == queue for pair in self.model.last.parked):
             return False
@@ -485,7 +490,7 @@ class Play:
             yield ("follow",)
         if is_blocked or any(not self.has_audit or self.model.blows.get(p) == "deletion" for p in self.model.lost()):
             yield ("resend",)
-        yield from ((verb, queue) for verb in ("retry", "replay") for queue in OWNERS)
+        yield from ((verb, queue) for verb in ("retry", "replay", "replay-out-of-order") for queue in OWNERS)
 
     def finish(self) -> None:
         """Mends all, and does what status and the manual say. Then nothing may be left."""

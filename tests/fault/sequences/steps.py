@@ -35,7 +35,7 @@ OPERANDS: dict[str, tuple[tuple[str, ...] | None, ...]] = {
     **dict.fromkeys(("subscribe", "unsubscribe"), (QUEUE, EVENTS)),
     **dict.fromkeys(("stop", "start", "prune", "rollback", "silence"), (SERVICES,)),
     **dict.fromkeys(("mend", "purge", "purge-parked", "delete", "park", "park-first", "retry", "drop", "replay",
-                     "acknowledge", "rename", "retire", "remove", "switch-once-per"), (QUEUE,)),
+                     "replay-out-of-order", "acknowledge", "rename", "retire", "remove", "switch-once-per"), (QUEUE,)),
     **dict.fromkeys(("new-broker", "resend", "follow"), ()),
 }
 

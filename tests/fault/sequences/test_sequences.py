@@ -4,7 +4,8 @@ import unittest
 from pathlib import Path
 
 from sequences import steps
-from sequences.model import GIVEN_UP, NAMED, ONCE, ONCE_PER, ORDER, Broken, Entry, Message, Model, Sight, Told
+from sequences.model import (GIVEN_UP, NAMED, ONCE, ONCE_PER, ORDER, OVERTAKEN, Broken, Entry, Message, Model, Sight,
+                             Told)
 from sequences.play import Play
 from sequences.shorten import shorten
 
@@ -79,6 +80,17 @@ class Fates(unittest.TestCase):
         self.see(M, IN_SHIP, AT_PLAIN, backlogs=["orders"])
         self.assertEqual(self.model.former_names("orders"), ["orders"])
         self.breaks(ONCE, "twice", self.see, M, M, IN_SHIP, AT_PLAIN)
+
+    def test_an_overtaken_message_needs_its_flag(self):
+        self.park()
+        self.model.write("r", DIRECT)
+        self.see(R, parked=[M])
+        self.model.replay("orders")
+        self.breaks(OVERTAKEN, "overtaken it: m in orders", self.see, R, M)
+
+        self.see(R, parked=[M])
+        self.model.replay("orders", out_of_order=True)
+        self.see(R, M)
 
     def test_a_parked_message_needs_a_replay(self):
         self.park()

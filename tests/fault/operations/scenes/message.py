@@ -32,7 +32,7 @@ def key_fails(it: Installation) -> None:
     wait_until(it.parked, 60, "a parked message")
     it.database.ask("INSERT INTO mended VALUES (1)")
     it.come_to_rest()
-    it.shop.tool("relmq", "parked", "replay", "--yes")
+    it.shop.tool("relmq", "parked", "replay", "--out-of-order", "--yes")
 
 
 def released_by_hand(it: Installation) -> None:

@@ -138,7 +138,7 @@ def bind(it: Installation, setup_first: bool) -> None:
     send()
     wait_until(lambda: it.parked("ship") == 10, 60, "the parking of the cancellations")
     it.deploy(new, lambda: None)
-    it.shop.tool("relmq", "parked", "replay", "--queue", "ship", "--yes")
+    it.shop.tool("relmq", "parked", "replay", "--queue", "ship", "--out-of-order", "--yes")
     wait_until(lambda: it.count("steps WHERE step = 'cancel'") >= cancelled + 20, 60, "the replay")
     it.harms["ship", "wrong effects"] = it.count("steps WHERE step = 'ship' AND sign = -1")
 

@@ -68,7 +68,8 @@ class Results(Defaults):
 
     @gate
     def test_a_payment_that_comes_before_its_order_is_retried(self):
-        self.use({"sql": "UPDATE effects SET n = -n WHERE n = :payload.n", "changes": "required"}, tiers=["100ms", "1h"])
+        pay = {"sql": "UPDATE effects SET n = -n WHERE n = :payload.n", "changes": "required"}
+        self.use(pay, tiers=["100ms", "1h"])
         self.write(7)
         self.start("relmq", "run")
         self.until_sql("SELECT attempts FROM message_deferred", 2)

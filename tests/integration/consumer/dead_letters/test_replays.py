@@ -52,7 +52,8 @@ class Replays(Orders):
 
     def forget_the_watch(self):
         """Leaves the rows as 0.7.0 writes them."""
-        self.sql("UPDATE message_failure SET parked_at = NULL, order_hash = NULL, followed_by = NULL, overtaken_by = NULL")
+        self.sql("UPDATE message_failure SET parked_at = NULL, order_hash = NULL, followed_by = NULL,"
+                 " overtaken_by = NULL")
 
 
 class AnyHandler:
@@ -269,6 +270,15 @@ class Watching(NoBroker, Replays):
         self.replay_by_sql("v3")
         self.until_refused("v3", OVERTAKEN)
         self.run_each(good("v5"))
+
+    def test_a_new_row_with_the_headers_of_a_replay_is_no_replay(self):
+        self.use()
+        self.write(good("v1"))
+        self.sql("INSERT INTO message_outbox (routing_key, msg_id, business_key, payload, headers)"
+                 """ VALUES ('orders', 'v2', 'price', %s, '{"x-relmq-replayed": 1}')""", self.payload(good("v2")))
+        self.until_sql("SELECT COUNT(*) FROM message_deferred", 2)
+        self.consumer()
+        self.until_sql(EFFECTS, "v1,v2")
 
     def test_a_flag_counts_for_one_replay(self):
         self.begin()

@@ -61,7 +61,8 @@ class Uncertain(Shop):
         web = self.enterContext(socketserver.TCPServer(("127.0.0.1", 0), Malformed))
         threading.Thread(target=web.serve_forever, args=[0.01]).start()
         self.addCleanup(web.shutdown)
-        self.use("orders", handler={"kind": "http", "url": f"http://127.0.0.1:{web.server_address[1]}/"}, max_attempts=1)
+        url = f"http://127.0.0.1:{web.server_address[1]}/"
+        self.use("orders", handler={"kind": "http", "url": url}, max_attempts=1)
         self.until_failed(1, "a malformed header hides")
 
     def test_two_queues_with_one_name(self):
