@@ -119,7 +119,7 @@ class Stream:
         self.stop(daemon)
         self.use("routing_key", **keys)
         self.start("relmq", "run")
-        self.call("relmq", "parked", "replay", "--yes")
+        self.call("relmq", "parked", "replay", "--yes", "--out-of-order")  # they were parked in no order
         self.until_sql("SELECT COUNT(*) FROM effects WHERE own_key = 'changes'", 3)
 
     def calls(self, key_from):

@@ -41,7 +41,7 @@ class AnyHandler:
         self.assertIn("set compare", self.parked()["c"])
         self.until(lambda: "Messages of orders are parked" in self.status())
 
-        self.assertIn("2 message(s) stay: they are conflicts", self.replay(status=1))
+        self.assertIn("2 message(s) stay: a conflict shares an id or a step", self.replay(status=1))
         self.assertEqual((self.number(COUNT), list(self.parked())), (1, ["c", "d"]))
 
         self.replay("--force")  # "d" repeats "c", so only one of the two takes effect
@@ -108,7 +108,7 @@ class AnyHandler:
         self.consumer()
         self.run_each(refund("last", 1, key="key-a"))  # the conflict has come again before this
         self.assertRegex(*self.until_parked(1), "^a/conflict-")
-        self.replay("--force")
+        self.replay("--force", "--out-of-order")
         self.until_done(3)
         self.assertEqual(self.number(COUNT), 3)
 

@@ -94,7 +94,7 @@ class Deploys(ByHttp, Orders):
         self.stop(consumer)
 
         self.sql("INSERT INTO gates VALUES ('missing')")
-        self.call("relmq", "parked", "replay", "--queue", "orders", "--yes", "b")
+        self.call("relmq", "parked", "replay", "--queue", "orders", "--yes", "--force", "b")  # the handler changes
         self.finish(1, handler={"kind": "sql", "statements": [STORE]})
         self.assertEqual(self.sql(EFFECTS), "42:placed:b")
 

@@ -94,7 +94,7 @@ class InSql(Guide):
         self.assertEqual(self.sql("SELECT amount FROM refunds ORDER BY 1"), "5\n10")  # effects
 
     def test_the_state_machine(self):
-        self.use(json.loads(*blocks(PAGE, "A state machine in SQL")))
+        self.use(json.loads(*blocks(PAGE, "A state machine in SQL")) | {"max_attempts": 1})
         self.sql("INSERT INTO orders VALUES (1, 'placed'), (2, 'placed')")
         self.run_all(("a", "paid", 1), ("b", "paid", 1), ("c", "cancelled", 2), ("d", "paid", 2), status=4)
         self.assertEqual(self.sql("SELECT state FROM orders ORDER BY id; SELECT * FROM credits"), "paid\ncancelled\n1")

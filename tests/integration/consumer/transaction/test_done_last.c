@@ -133,7 +133,7 @@ static int64_t play(kind k, const char *second, const char *fourth)
 	env_sql(&e, "REPLACE INTO plans VALUES ('m 1', '%s'), ('m 3', '%s')", second, fourth);
 	if (relmq__transaction_batch(&t, ds, COUNT, &ran, &err) != RELMQ_OK || db.mysql == NULL)
 		open_session();
-	env_sql(&e, "DELETE FROM plans WHERE plan REGEXP '[FK]|RE'");
+	env_sql(&e, "DELETE FROM plans WHERE plan REGEXP '[FKR]'");
 	for (size_t i = 0; i < COUNT; i++) {
 		if (i >= ran)
 			run_single(i);
@@ -185,17 +185,13 @@ Test(done_last, a_commit_behind_a_rollback_is_named, GATE)
 		cr_expect_geq(play(k, "ECS", "RSECF"), k != CALL, "%d", k);
 }
 
-/* The rollback has removed the claim, so the run that was cut off has left no row. */
-Test(done_last, a_redelivery_whose_handler_rolls_back_is_named, QUICK)
+Test(done_last, a_handler_that_rolls_back_and_goes_on_fails_and_is_named, QUICK)
 {
-	for (int redelivered = 0; redelivered < 2; redelivered++) {
-		begin_case(CALL);
-		env_sql(&e, "REPLACE INTO plans VALUES ('m 0', 'RSECS')");
-		ds[0]->broker.delivered = redelivered ? RELMQ__DELIVERED_AGAIN : RELMQ__DELIVERED_ONCE;
-		run_single(0);
-		cr_expect_eq(ds[0]->state, RELMQ__DELIVERY_COMMITTED);
-		cr_expect_eq(named[0], redelivered);
-	}
+	begin_case(CALL);
+	env_sql(&e, "REPLACE INTO plans VALUES ('m 0', 'RSE')");
+	run_single(0);
+	cr_expect_eq(ds[0]->state, RELMQ__DELIVERY_RETRY);
+	cr_expect(named[0] && effects(&e) == 0);
 }
 
 Test(done_last, a_batch_function_repeats_its_batch_at_most, GATE)

@@ -251,7 +251,8 @@ class Retention(Shop):
                  f" published_at = {DAYS_AGO % 3}")
         self.assertIn("stays parked  a\n", self.relmq("parked", "replay", "--from", "table", "--yes", status=1))
         self.sql("UPDATE message_parked SET replay_at = NOW(6)")
-        self.until_logged(self.start("relmq", "parked", "watch"), "older than consumer.inbox_retention")
+        self.start("relmq", "parked", "watch")
+        self.until_logged(self.start("relmq-consumer"), "its replay is refused: the inbox may have forgotten")
 
 
 class Replays(Shop):

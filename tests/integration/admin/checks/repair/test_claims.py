@@ -83,9 +83,9 @@ class Claims(Relayed):
             (self.folder / "broken").unlink()
         return msg_id
 
-    def replay(self, msg_id):
+    def replay(self, msg_id, *flags):
         for kind in KINDS:
-            self.call("relmq", "parked", "replay", "--yes", "--queue", kind, msg_id, config=self.sections)
+            self.call("relmq", "parked", "replay", "--yes", "--queue", kind, *flags, msg_id, config=self.sections)
         self.until_sql(f"SELECT COUNT(*) FROM message_failure WHERE msg_id = '{msg_id}' AND state = 2", 0)
 
     def age_original(self):
@@ -113,7 +113,7 @@ class Claims(Relayed):
         self.put(self.original)
         self.expect_effects(0)
         self.sql(f"DELETE FROM message_inbox WHERE msg_id = '{self.original}'")  # so that the replay must claim anew
-        self.replay(repair)
+        self.replay(repair, "--out-of-order")  # expect_effects() has sent later messages of the key
         self.expect_effects(1)
         self.put(self.original)
         self.expect_effects(1)
