@@ -82,8 +82,19 @@ relmq_code relmq__tables_set_up(relmq__db *db, const relmq__settings *s, relmq__
 
 /* --- the script ------------------------------------------------------------------------------- */
 
-/* Does the script need this statement? A migration that was cut short, or applied by hand, may have added its column
- * without recording its version. */
+static relmq_code lacks_key(relmq__db *db, const char *table, const char *key, bool *lacks, relmq__error *err)
+{
+	int64_t found = 0;
+	relmq_code code = relmq__db_number(db, 0, &found, err,
+	    "SELECT 1 FROM information_schema.statistics"
+	    " WHERE table_schema = DATABASE() AND table_name = %s:text AND index_name = %s:text LIMIT 1",
+	    table, key);
+	*lacks = found == 0;
+	return code;
+}
+
+/* Does the script need this statement? A migration that was cut short, or applied by hand, may have added its column or
+ * key without recording its version. */
 static relmq_code is_needed(relmq__db *db, relmq__ddl_statement s, bool *needed, relmq__error *err)
 {
 	bool has = false;
@@ -99,11 +110,14 @@ static relmq_code is_needed(relmq__db *db, relmq__ddl_statement s, bool *needed,
 		return code;
 	}
 
-	if (s.kind != RELMQ__DDL_ALTER || !relmq__ddl_next_element(&s.body, &added) || added.kind != RELMQ__DDL_COLUMN)
+	if (s.kind != RELMQ__DDL_ALTER || !relmq__ddl_next_element(&s.body, &added) || added.kind == RELMQ__DDL_CHECK)
 		return RELMQ_OK;
 
-	relmq_code code =
-	    relmq__schema_has(db, relmq__ddl_name_of(s.table).text, relmq__ddl_name_of(added.name).text, &has, err);
+	const relmq__ddl_name table = relmq__ddl_name_of(s.table), name = relmq__ddl_name_of(added.name);
+	if (added.kind == RELMQ__DDL_KEY)
+		return lacks_key(db, table.text, name.text, needed, err);
+
+	relmq_code code = relmq__schema_has(db, table.text, name.text, &has, err);
 	*needed = !has;
 	return code;
 }

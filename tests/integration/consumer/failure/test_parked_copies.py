@@ -42,7 +42,7 @@ class Parked(Desk):
         self.assertEqual(self.effects(), [])
 
     def replay_and_drop(self, *options):
-        self.relmq("parked", "replay", *IDS[:5], "--yes", *options)
+        self.relmq("parked", "replay", *IDS[:5], "--yes", "--out-of-order", *options)  # behind the others
         self.until(self.effects, IDS[:5])
         self.relmq("parked", "drop", "--all", "--yes", "5", "--save", "rest.jsonl")
         self.assertEqual(self.sql("SELECT state, COUNT(*) FROM message_failure WHERE msg_id >= 'm5' GROUP BY 1"), "5 5")

@@ -101,8 +101,17 @@ class Deploys(Calls):
         self.let_the_broker_reorder({"x-relmq-attempt": 2})
         self.assertEqual(self.disorder(), "")
 
+    def let_the_broker_reorder_without_a_relay(self, headers):
+        for msg_id in (messages := ids([0], range(30))):
+            manage("POST", f"exchanges/{self.name}/amq.default/publish", {
+                "routing_key": "work", "payload": "xx", "payload_encoding": "string",
+                "properties": {"message_id": msg_id, "delivery_mode": 2, "headers": headers | {
+                    "x-relmq-key": "k0000", "x-relmq-created-us": 1 + messages.index(msg_id)}}})
+        return self.consume_the_first_ten_last(messages)
+
     def test_replays_have_no_order(self):
-        self.let_the_broker_reorder({"x-relmq-replayed": 1})
+        self.let_the_broker_reorder_without_a_relay(
+            {"x-relmq-replayed": 1, "x-relmq-replay-force": 1, "x-relmq-replay-out-of-order": 1})
         self.assertEqual(self.disorder(), "")
 
     def test_a_message_that_was_written_later_is_not_overtaken(self):
@@ -128,12 +137,7 @@ class Deploys(Calls):
         self.sql("DELETE FROM relmq_consumer_sum")
 
     def test_without_a_relays_numbers_the_delivery_counts_tell(self):
-        for msg_id in (messages := ids([0], range(30))):
-            manage("POST", f"exchanges/{self.name}/amq.default/publish", {
-                "routing_key": "work", "payload": "xx", "payload_encoding": "string",
-                "properties": {"message_id": msg_id, "delivery_mode": 2, "headers": {
-                    "x-relmq-key": "k0000", "x-relmq-created-us": 1 + messages.index(msg_id)}}})
-        self.consume_the_first_ten_last(messages)
+        messages = self.let_the_broker_reorder_without_a_relay({})
         self.assertIn(f"the broker delivered {messages[9]} after a later message", self.disorder())
         self.sql("DELETE FROM relmq_consumer_sum")
 
