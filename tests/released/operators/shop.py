@@ -130,9 +130,10 @@ class Shop(Recorded):
         command = shlex.split(line, comments=True)
         return self.capture(*command, status=ANY_STATUS, **self.login(role_of(line)), **options)
 
-    def operate(self, line: str, status: int = 0, **options) -> str:
-        """Runs a command line under its account, records the exit status, and returns the standard output."""
-        ended = self.attempt(line, **options)
+    def operate(self, line: str, status: int = 0, added_today: str = "", **options) -> str:
+        """Runs a command line under its account, records the exit status, and returns the standard output.
+        `added_today` is what an upgrade step adds to the line."""
+        ended = self.attempt(line if self.is_release else f"{line} {added_today}", **options)
         self.outputs.append(f"$ {line}\n{ended.stdout[-1500:]}{ended.stderr[-1500:]}")
         self.expect(line, ended.returncode, status)
         return ended.stdout

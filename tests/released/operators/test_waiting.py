@@ -44,7 +44,7 @@ class Waiting(Shop):
         self.expect_parked("failing 1")
 
         self.mend_handlers()
-        self.operate("relmq parked replay --yes")
+        self.operate("relmq parked replay --yes", added_today="--out-of-order")
         self.expect_effects({ORDERS: "behind 1-5, failing 1"})
 
 
