@@ -1,6 +1,6 @@
 """Without a broker, today's programs finish the rows that the release has left."""
 
-from .old_and_new import NEW, OLD, OldAndNew, WithoutBroker
+from .old_and_new import FORCE, NEW, OLD, OldAndNew, WithoutBroker
 
 # A message with a value in each column that reaches a handler.
 FULL = ("INSERT INTO message_outbox (routing_key, msg_id, business_key, type, content_type, payload, headers,"
@@ -47,7 +47,7 @@ class Stored(WithoutBroker, OldAndNew):
     def finish(self):
         (self.folder / "open").touch()
         self.call(*self.parking(), "import", "--yes", "dropped.jsonl")
-        self.call(*self.parking(), "replay", "--yes")
+        self.call(*self.parking(), "replay", "--yes", "--out-of-order", *FORCE)  # "waiting" has the key of "parked"
         self.call(NEW / "relmq", "outbox", "retry", "--yes", "--to-queue", "work", "failed")
         running = self.daemons(NEW)
         self.until_sql("SELECT COUNT(*) FROM message_outbox", 0)

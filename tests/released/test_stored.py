@@ -2,7 +2,7 @@
 
 from tests.rig import manage
 
-from .old_and_new import NEW, OLD, VERSION, OldAndNew
+from .old_and_new import FORCE, NEW, OLD, VERSION, OldAndNew
 
 
 class Stored(OldAndNew):
@@ -62,9 +62,12 @@ class Stored(OldAndNew):
         (self.folder / "open").touch()
         for file in ("exported.jsonl", "dropped.jsonl"):
             self.call("relmq", "parked", "import", "--yes", file)
-        self.call("relmq", "parked", "replay", "--from", "queue", "--yes")
-        self.sql("UPDATE message_parked SET replay_at = NOW(6);"
-                 "UPDATE message_outbox SET routing_key = 'work' WHERE routing_key = 'nowhere'")
+        self.call("relmq", "parked", "replay", "--from", "queue", "--yes", *FORCE)
+        if FORCE:  # SQL cannot force a replay
+            self.call("relmq", "parked", "replay", "--from", "table", "--yes", *FORCE)
+        else:
+            self.sql("UPDATE message_parked SET replay_at = NOW(6)")
+        self.sql("UPDATE message_outbox SET routing_key = 'work' WHERE routing_key = 'nowhere'")
         self.call(NEW / "relmq", "outbox", "retry", "failed", "abandoned")
         running = [*self.daemons(NEW), self.start("relmq", "parked", "watch")]
         ids = sorted("in-table exported dropped parked done head follower in-tier begun in-queue failed abandoned"

@@ -161,7 +161,7 @@ Test(worker_outcomes, a_handler_that_begins_anew_does_not_double_the_effect_of_a
 	worker_open(C_HANDLER, "");
 	during_call = finish_a1_after_the_rollback;
 	(void) give("a1", "begin anew");
-	expect_end("DEFERRED", "done=a1 waiting=a1");
+	expect_end("done", "done=a1");
 }
 
 static void switch_autocommit_off(void)

@@ -154,5 +154,5 @@ class Mistakes(Desk):
         self.assertEqual(run.log().count("no message has had"), 2, run.log())
 
     def test_setup_names_a_statement_that_the_server_refuses(self):
-        self.set_up(sql_queue("orders", "INSERT INTO ordrs VALUES (':payload.n')"))
+        self.set_up(sql_queue("orders", "INSERT INTO ordrs VALUES (:payload.n)"))
         self.assertRegex(self.said, "warning: queue orders: statement 1: error 1146")
