@@ -28,12 +28,14 @@ class Actions(OldAndNew):
             self.assertIn(f"was {msg_id} in error", json.dumps(self.compare("trace", "--json", msg_id)))
         (self.folder / "saved").write_text(self.sql("SELECT message FROM message_action WHERE msg_id = 'dropped'"))
         self.call(*self.parking(), "import", "--yes", "saved")
-        self.call(*self.parking(), "replay", "--yes")
         self.start(NEW / "relmq-consumer")
+        replayed = 2 if FORCE else 1  # the release's --force does not reach the consumer, which parks "edited" again
+        self.until(self.parked, replayed)
+        self.call(*self.parking(), "replay", "--yes", *FORCE)
         self.until(lambda: sorted((message["id"], message["body"]) for message in self.handled("done")),
                    [("dropped", '"reject"'), ("edited", "")])
         self.assertEqual(self.sql("SELECT kind, state, done FROM message_action WHERE action_id IS NULL ORDER BY id"),
-                         "drop 2 1\nedit 2 1\nreplay 2 1")
+                         f"drop 2 1\nedit 2 1\nreplay 2 {replayed}")
 
     def test_today_finishes_a_replay_that_was_cut_short(self):
         self.park(*map(str, range(30)))

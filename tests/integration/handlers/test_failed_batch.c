@@ -101,7 +101,8 @@ static void expect_calls(int size, const char *expected)
 
 Test(failed_batch, is_halved_and_given_to_the_batch_function_again, QUICK)
 {
-	expect_calls(16, " 1 [2-17] [2-9] [2-5] [6-9] [6-7] 6 7 [8-9] [10-17] 18");
+	/* 8 runs alone, because it is the first to overtake the parked 7. */
+	expect_calls(16, " 1 [2-17] [2-9] [2-5] [6-9] [6-7] 6 7 8 9 [10-17] 18");
 }
 
 Test(failed_batch, of_three_goes_to_the_single_function, GATE)

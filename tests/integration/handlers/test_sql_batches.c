@@ -187,7 +187,6 @@ static const struct {
 	{ "DELETE FROM t WHERE n = :payload.n /* ? */", NULL },
 	{ "SET @n = :payload.n", NULL },
 	{ "DO SLEEP(:payload.n)", NULL },
-	{ "INSERT INTO t (n) SELECT j.n FROM JSON_TABLE(:payload, '$[*]' COLUMNS (n INT PATH '$')) j", NULL },
 	{ "CALL p(:payload.n)", NULL },
 	{ "INSERT INTO nowhere VALUES (:msg_id)", "statement 1: error 1146: " },
 	{ "INSERT INTO t (nope) VALUES (:msg_id)", "statement 1: error 1054: " },

@@ -52,8 +52,8 @@ static const answer answers[] = {
 	/* nothing behind the status is needed */
 	{ OK "Content-Length: 9\r\n\r\nhalf", false, RELMQ_DONE, "" },
 	{ OK "Content-Length: 9\r\n\r\nhalf", true, RELMQ_DONE, "" },
-	{ OK "Content-Length: -1\r\n\r\n", false, RELMQ_DONE, "" },
-	{ OK "no colon\r\n" EMPTY, false, RELMQ_DONE, "" },
+	{ OK "Content-Length: -1\r\n\r\n", false, RELMQ_RETRY, "a malformed header" },
+	{ OK "no colon\r\n" EMPTY, false, RELMQ_RETRY, "a malformed header" },
 	{ OK "HTTP/1.1 500: x\r\n" EMPTY, false, RELMQ_DONE, "" },
 	{ OK "Transfer-Encoding: chunked\r\n\r\nno chunk", false, RELMQ_DONE, "" },
 	{ OK "Content-Encoding: gzip\r\n" BODY, false, RELMQ_DONE, "" },
@@ -189,7 +189,7 @@ static const answer floods[] = {
 	{ "HTTP/1.1 200 OK\r\nContent-Type: application/json; charset=utf-8\r\n" GIB, true, RELMQ_DONE, "" },
 	{ "HTTP/1.1 500 Oh\r\n" GIB, true, RELMQ_RETRY, "HTTP 500: aaa" },
 	{ "HTTP/1.1 410 No\r\n" GIB, true, RELMQ_REJECT, "HTTP 410: aaa" },
-	{ OK "X: ", true, RELMQ_DONE, "" },
+	{ OK "X: ", true, RELMQ_RETRY, "a malformed header" },
 	{ OK JSON "X: ", true, RELMQ_RETRY, "http://127.0.0.1:" },
 };
 

@@ -133,7 +133,7 @@ class Procedure(InProcedure, AnyHandler, Replays):
 
 
 class Plugin(InPlugin, AnyHandler, Replays):
-    pass
+    once_per = None
 
 
 class Http(ByHttp, AnyHandler, Replays):
