@@ -270,12 +270,11 @@ relmq_code relmq__db_limit_silence(relmq__db *db, bool on, relmq__error *err)
 }
 
 /* A session inherits these from the server's global variables or its init_connect. Any other value would refuse one of
- * relmq's statements, cut its result, change what COMMIT or IS NULL does, or hide the warning of a truncated value. */
-#define OWN_VALUES                                                                                       \
-	"SESSION sql_safe_updates = 0, SESSION sql_select_limit = 18446744073709551615,"                 \
-	" SESSION max_join_size = 18446744073709551615, SESSION sql_big_selects = 1,"                    \
-	" SESSION completion_type = 0, SESSION sql_auto_is_null = 0, SESSION sql_quote_show_create = 1," \
-	" SESSION max_error_count = GREATEST(@@global.max_error_count, 64)"
+ * relmq's statements, cut its result, or change what COMMIT or IS NULL does. */
+#define OWN_VALUES                                                                       \
+	"SESSION sql_safe_updates = 0, SESSION sql_select_limit = 18446744073709551615," \
+	" SESSION max_join_size = 18446744073709551615, SESSION sql_big_selects = 1,"    \
+	" SESSION completion_type = 0, SESSION sql_auto_is_null = 0, SESSION sql_quote_show_create = 1"
 
 /* SET NAMES repeats the option of the handshake: a server may be set to ignore the client's character set.
  * The hypergraph optimizer of MySQL 9 scans tables in spite of FORCE INDEX, and so waits for other sessions' rows. */

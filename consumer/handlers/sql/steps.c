@@ -197,6 +197,9 @@ static bool check_warnings(batch *b, size_t i)
 	MYSQL_RES *rows = shown ? b->multi.results[i + 1].rows : NULL;
 	if (rows != NULL)
 		code = read_warnings(rows, &err);
+	if (rows != NULL && mysql_num_rows(rows) == 0)
+		code = relmq__fail(&err, RELMQ_EINVAL, 0,
+		    "the server hides a warning, so it may have changed a value; set its max_error_count above 0");
 	if (code == RELMQ_OK &&
 	    (rows == NULL || (s.messages > 1 && mysql_num_rows(rows) < b->multi.results[i].warnings)))
 		code = relmq__fail(&err, RELMQ_EINTERNAL, 0, "the server has not shown all warnings");
