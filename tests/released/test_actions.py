@@ -29,8 +29,9 @@ class Actions(OldAndNew):
         (self.folder / "saved").write_text(self.sql("SELECT message FROM message_action WHERE msg_id = 'dropped'"))
         self.call(*self.parking(), "import", "--yes", "saved")
         self.start(NEW / "relmq-consumer")
-        replayed = 2 if FORCE else 1  # the release's --force does not reach the consumer, which parks "edited" again
-        self.until(self.parked, replayed)
+        # The release's --force does not reach the consumer, which may park "edited" again.
+        self.until(lambda: self.parked() + len(self.handled("done")), 2)
+        replayed = self.parked()
         self.call(*self.parking(), "replay", "--yes", *FORCE)
         self.until(lambda: sorted((message["id"], message["body"]) for message in self.handled("done")),
                    [("dropped", '"reject"'), ("edited", "")])

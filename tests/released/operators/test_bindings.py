@@ -95,7 +95,7 @@ class Bindings(Shop):
 
         self.consume(*PLACED_AND_PAID)
         self.restart(CONSUMER)
-        self.operate("relmq parked replay --yes")
+        self.operate("relmq parked replay --yes", added_today="--out-of-order")  # a marker has their key
         self.expect_effects({BILLING: "paid 1-5", MAIL: "paid 1-5"})
 
     @procedure
