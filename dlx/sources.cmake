@@ -43,4 +43,5 @@ list(APPEND relmq_admin_sources
     dlx/operate/catalog.c
     dlx/operate/copy.c
     dlx/operate/transfer.c
+    dlx/operate/unlimited.c
     dlx/operate/waiting.c)

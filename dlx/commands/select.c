@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/fit.h"
+#include "dlx/operate/unlimited.h"
 #include "dlx/parking/resend.h"
 #include "program/program.h"
 #include "records/queues/ladder_names.h"
@@ -191,7 +192,19 @@ static relmq_code walk_queue(relmq__selector *s, relmq__walk *w, relmq__error *e
 {
 	if (!s->from_queue)
 		return RELMQ_OK;
-	return w->enough ? count_parked(w, err) : relmq__walk_run(w, err);
+	if (w->enough)
+		return count_parked(w, err);
+
+	uint64_t there = w->there;
+	relmq_code code = relmq__walk_run(w, err);
+	bool is_refused_at_once = code != RELMQ_OK && err->native == RELMQ__PARKING_LIMITED && w->there == there;
+	if (!is_refused_at_once || !relmq__parking_is_listed_unlimited(w->settings, w->queue))
+		return code;
+
+	w->limit = RELMQ__LIMIT_IGNORE;
+	code = relmq__walk_run(w, err);
+	w->limit = RELMQ__LIMIT_RENEW;
+	return code;
 }
 
 static bool is_selected(const relmq__selector *s, const char *queue)

@@ -11,8 +11,8 @@
 #include "base/failpoint.h"
 #include "base/fit.h"
 #include "db/literal.h"
+#include "dlx/operate/unlimited.h"
 #include "dlx/table/parked_table.h"
-#include "http/management.h"
 #include "mq/connection.h"
 #include "records/message/conflict.h"
 #include "records/queues/ladder_names.h"
@@ -215,32 +215,6 @@ static void while_copying(void *arg)
 		(void) relmq__db_runf(r->db, NULL, &unread, "DO 1");
 }
 
-/* Does the management API show the parking queue without a delivery limit? A queue from before RabbitMQ 4 lacks the
- * argument that lifts the limit, and AMQP shows no policy. RabbitMQ 4.0 gives a policy's keys only with the
- * statistics. */
-static bool is_listed_unlimited(const relmq__rabbitmq_settings *broker, const char *queue)
-{
-	char name[RELMQ__QUEUE_NAME_SIZE];
-	relmq__management api;
-	relmq__error unread;
-	json_t *entry = NULL;
-	if (broker->management_url[0] == '\0')
-		return false;
-
-	relmq__ladder_parked_name(name, queue);
-	const relmq__management_request request = { "queues", broker->vhost, .name = name };
-	relmq__management_open(&api, broker, relmq__now_ms() + broker->connect_timeout_ms);
-	(void) relmq__management_ask(&api, request, &entry, &unread);
-	relmq__management_close(&api);
-
-	const json_t *limit = json_object_get(json_object_get(entry, "effective_policy_definition"), "delivery-limit");
-	if (limit == NULL)
-		limit = json_object_get(json_object_get(entry, "arguments"), "x-delivery-limit");
-	bool unlimited = json_integer_value(limit) < 0;
-	json_decref(entry);
-	return unlimited;
-}
-
 static void copy_queue(run *r, cached_queue *s)
 {
 	relmq__error err;
@@ -252,7 +226,7 @@ static void copy_queue(run *r, cached_queue *s)
 	relmq_code code = relmq__copy_make(&s->copy, &w, &err);
 	bool is_unlimited = false;
 	if (code != RELMQ_OK && err.native == RELMQ__PARKING_LIMITED)
-		is_unlimited = is_listed_unlimited(w.settings, r->queue);
+		is_unlimited = relmq__parking_is_listed_unlimited(w.settings, r->queue);
 	if (is_unlimited) {
 		w = careful;
 		w.limit = RELMQ__LIMIT_IGNORE;

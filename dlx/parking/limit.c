@@ -62,6 +62,30 @@ static void keep_first(relmq__error *first, relmq_code code, const relmq__error 
 		*first = *err;
 }
 
+/* Whether the broker would take a renewal now. It returns the empty message that this sends to no queue. */
+static relmq_code try_publishing(relmq__parking *p, relmq__error *err)
+{
+	const relmq__address nowhere = { amqp_empty_bytes, amqp_cstring_bytes("amq.relmq-probe") };
+	renewal r = { .parking = p };
+	r.resend = (relmq__resend){
+		.settings = &p->settings, .parks = true, .stop = &r.stop, .meanwhile = on_meanwhile, .arg = &r
+	};
+
+	relmq__msg *probe = relmq__resend_init(&r.resend) ? relmq__msg_new() : NULL;
+	relmq_code code =
+	    probe != NULL ? relmq__resend_one(&r.resend, probe, 0, &nowhere, err) : relmq__fail_nomem(err);
+	if (code == RELMQ_OK)
+		code = relmq__resend_settle(&r.resend, err);
+
+	bool is_returned = r.resend.refusal.native == AMQP_NO_ROUTE;
+	if (code == RELMQ_OK && !is_returned)
+		code = relmq__fail(
+		    err, RELMQ_EBROKER, 0, "%s", r.stop ? "the broker has an alarm" : "the broker refuses messages");
+
+	relmq__resend_free(&r.resend);
+	return code;
+}
+
 /* Parks all messages again, which resets their delivery counts, and closes the session. The user's stop is ignored:
  * half a renewal would change the order. */
 static void renew(relmq__parking *p, relmq__limit *limit)
@@ -125,6 +149,20 @@ static bool needs_renewal(const relmq__parking *p, const char *work_queue, relmq
 	return may_be_limited(p, work_queue, limit);
 }
 
+/* The delivery counts show only in the messages, and reading raises them. So a queue that may have a limit is read only
+ * while a renewal is possible. */
+static relmq_code check_renewable(relmq__parking *p, const char *work_queue, relmq__limit *limit, relmq__error *err)
+{
+	relmq__error why;
+	if (p->there == 0 || !may_be_limited(p, work_queue, limit) || try_publishing(p, &why) == RELMQ_OK)
+		return RELMQ_OK;
+
+	return relmq__fail_from(err, RELMQ_ECONFIG, 0, RELMQ_FROM_AMQP, RELMQ__PARKING_LIMITED,
+	    "queue %s may lose a message at its 21st reading, and its counts cannot be reset (%s): set"
+	    " rabbitmq.management_url, and run `relmq setup`",
+	    p->queue, why.text);
+}
+
 relmq_code relmq__limit_open(relmq__parking *p, const relmq__rabbitmq_settings *settings, const char *work_queue,
     uint64_t portion, relmq__limit *limit, relmq__error *err)
 {
@@ -139,7 +177,9 @@ relmq_code relmq__limit_open(relmq__parking *p, const relmq__rabbitmq_settings *
 			    "it may have a delivery limit, and then looking deletes messages: set rabbitmq.management_url and "
 			    "run `relmq setup`, or use `relmq parked`");
 	} else if (*limit == RELMQ__LIMIT_RENEW) {
-		code = relmq__parking_fetch(p, err);
+		code = check_renewable(p, work_queue, limit, err);
+		if (code == RELMQ_OK)
+			code = relmq__parking_fetch(p, err);
 	}
 
 	if (code != RELMQ_OK) {

@@ -64,15 +64,24 @@ class Limit(Actions):
         self.dlx("list", fail=f"{AS_4},dlx.replayed=kill@2", status=KILLED)  # between a confirm and its ack
         self.until(lambda: {msg_id for msg_id, _ in self.listed()[0]}, {"a", "b", "c"})
 
-    def test_a_command_that_cannot_renew_works_and_warns(self):
+    def test_a_command_that_could_not_renew_reads_nothing(self):
         self.in_queue("a")
         self.wear(10)
         path = f"permissions/{self.name}/{ENV['RELMQ_AMQP_USER']}"
         manage("PUT", path, {"configure": ".*", "write": "^$", "read": ".*"})
         self.addCleanup(manage, "PUT", path, ALL_RIGHTS)
-        messages, warning = self.listed()
-        self.assertEqual(messages, [("a", "timeout")])
-        self.assertRegex(warning, "loses a message at its 21st reading.*relmq setup.*403")
+        for _ in range(LOOKS):
+            self.assertRegex(self.dlx("list", fail=AS_4, status=1), "21st reading.*403.*relmq setup")
+
+        if self.is_4:  # an older broker has no such policy
+            policy = {"pattern": "parked", "definition": {"delivery-limit": -1}}
+            manage("PUT", f"policies/{self.name}/parked", policy)
+            self.addCleanup(manage, "DELETE", f"policies/{self.name}/parked")
+            with self.with_api():
+                self.until(lambda: "timeout" in self.dlx("list", status=(0, 1)))
+
+        manage("PUT", path, ALL_RIGHTS)
+        self.assertEqual(self.listed()[0], [("a", "timeout")])
 
     def test_the_page_refuses_until_it_knows_that_there_is_no_limit(self):
         self.assertEqual(self.looks(1)[0]["note"], "")  # empty

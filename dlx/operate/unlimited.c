@@ -1,0 +1,29 @@
+/* dlx/operate/unlimited.c - reads the queue's entry. RabbitMQ 4.0 gives a policy's keys only with the statistics. */
+#include "dlx/operate/unlimited.h"
+
+#include "base/clock.h"
+#include "http/management.h"
+#include "records/queues/ladder_names.h"
+
+bool relmq__parking_is_listed_unlimited(const relmq__rabbitmq_settings *broker, const char *queue)
+{
+	char name[RELMQ__QUEUE_NAME_SIZE];
+	relmq__management api;
+	relmq__error unread;
+	json_t *entry = NULL;
+	if (broker->management_url[0] == '\0')
+		return false;
+
+	relmq__ladder_parked_name(name, queue);
+	const relmq__management_request request = { "queues", broker->vhost, .name = name };
+	relmq__management_open(&api, broker, relmq__now_ms() + broker->connect_timeout_ms);
+	(void) relmq__management_ask(&api, request, &entry, &unread);
+	relmq__management_close(&api);
+
+	const json_t *limit = json_object_get(json_object_get(entry, "effective_policy_definition"), "delivery-limit");
+	if (limit == NULL)
+		limit = json_object_get(json_object_get(entry, "arguments"), "x-delivery-limit");
+	bool unlimited = json_integer_value(limit) < 0;
+	json_decref(entry);
+	return unlimited;
+}
