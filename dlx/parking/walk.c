@@ -4,18 +4,23 @@
 
 #include <stdlib.h>
 
+#include "base/backoff.h"
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "dlx/parking/decided.h"
 #include "dlx/parking/resend.h"
+#include "records/message/replay.h"
 
 enum {
 	PORTION_S = 10,        /* a slow replay fetches messages for so many seconds at a time */
 	SAVE_EVERY = 1000,     /* dropped messages between two calls of save() */
 	SESSION_MS = 5 * 60000 /* far below consumer_timeout, which is half an hour by default */
 };
+
+constexpr uint64_t RUNS = UINT64_C(1) << 52; /* a tool that reads JSON numbers as doubles changes none of these */
 
 typedef struct run {
 	relmq__walk *walk;
@@ -28,6 +33,7 @@ typedef struct run {
 	bool more; /* undecided messages may remain */
 	/* sessions with the parking queue */
 	bool first, at_end;
+	uint64_t returned; /* messages in this session that the walk has replayed before */
 	relmq__limit limit;
 	int64_t length_ms;
 	relmq__error lost; /* why acks can no longer be sent; RELMQ_OK: acks work */
@@ -85,6 +91,24 @@ static relmq_code save(run *r, relmq__error *err)
 
 /* --- one message ---------------------------------------------------------------------------- */
 
+/* A message that cannot be marked is only replayed once more, if it comes back in time. */
+relmq__decision relmq__walk_decide(relmq__walk *w, relmq__msg *msg, const relmq__parked *what)
+{
+	relmq__decision decision = w->decide(w->arg, msg, what);
+	if (decision != RELMQ__REPLAY)
+		return decision;
+
+	if (w->run == 0)
+		w->run = 1 + (int64_t) relmq__random_below(RUNS);
+	(void) relmq__replay_set_run(msg, w->run);
+	return decision;
+}
+
+bool relmq__walk_has_replayed(const relmq__walk *w, const relmq__msg *msg)
+{
+	return w->run != 0 && relmq__replay_run_of(msg) == w->run;
+}
+
 /* Sends the message to the walk's target, unless that is unknown or given up. Takes the message. */
 static relmq_code replay(run *r, relmq__msg *msg, const relmq__parked *what, uint64_t tag, relmq__error *err)
 {
@@ -107,6 +131,12 @@ static relmq_code decide(run *r, relmq__msg *msg, uint64_t tag, relmq__error *er
 	relmq__parked what;
 	relmq_code code = RELMQ_OK;
 
+	if (relmq__walk_has_replayed(w, msg)) {
+		r->returned++;
+		relmq__msg_free(msg);
+		return RELMQ_OK;
+	}
+
 	relmq__parked_read(msg, w->queue, &what);
 	if (relmq__decided_pass(&r->known, msg, &what, tag)) {
 		relmq__msg_free(msg);
@@ -118,7 +148,7 @@ static relmq_code decide(run *r, relmq__msg *msg, uint64_t tag, relmq__error *er
 	r->more = r->decided < r->there;
 	RELMQ_FAIL_POINT("dlx.decided");
 
-	switch (w->decide(w->arg, msg, &what)) {
+	switch (relmq__walk_decide(w, msg, &what)) {
 	case RELMQ__REPLAY:
 		return replay(r, msg, &what, tag, err);
 	case RELMQ__DROP:
@@ -195,6 +225,24 @@ static bool timed_out(const relmq__error *err)
 	return err->origin == RELMQ_FROM_AMQP && err->native == AMQP_PRECONDITION_FAILED;
 }
 
+/* For a session that has read as many messages as it has counted, but some of them have returned. With a priority, such
+ * a message takes the place of an undecided one, for which another session looks. If a session decides nothing, the
+ * returned messages were in the first count: they were replayed from a row, or from another queue. */
+static void allow_for_returned(run *r, bool has_decided)
+{
+	if (!r->at_end || r->returned == 0 || r->decided == r->there)
+		return;
+
+	if (has_decided) {
+		r->more = true;
+		return;
+	}
+
+	uint64_t counted = relmq__min(r->returned, r->there - r->decided);
+	r->there -= counted;
+	r->walk->there -= counted;
+}
+
 /* After acks may have been lost, a session skips messages that equal the acked ones. If the queue then ends too early,
  * the skipped messages were different, undecided ones, and one more session decides them. */
 static void prepare_next_session(run *r, bool acks_arrived)
@@ -216,6 +264,7 @@ static relmq_code session(run *r, relmq__error *err)
 {
 	uint64_t before = r->decided;
 	r->lost = (relmq__error){};
+	r->returned = 0;
 
 	relmq_code code = relmq__limit_open(
 	    &r->parking, r->walk->settings, r->walk->queue, (uint64_t) r->walk->rate * PORTION_S, &r->limit, err);
@@ -245,6 +294,7 @@ static relmq_code session(run *r, relmq__error *err)
 	relmq__limit_close(&r->parking, r->walk->queue, &r->limit);
 	RELMQ_FAIL_POINT("dlx.given_back");
 	r->first = false;
+	allow_for_returned(r, r->decided > before);
 	prepare_next_session(r, acks_arrived);
 	return code;
 }

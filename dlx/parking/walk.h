@@ -1,8 +1,8 @@
 /* dlx/parking/walk.h - goes once through the parked messages of a queue, and asks a function whether to keep, replay
  * or drop each. Every command that reads parked messages is such a walk. One thread. Knows no database.
  *
- * A walk takes as many messages as were parked at its start, so a message that fails again does not circle for ever. It
- * is met again only if it has a priority, which lets it overtake from RabbitMQ 4 on. Kept messages keep their place.
+ * A walk takes as many messages as were parked at its start, and passes over those that it has replayed itself and that
+ * have failed again. Kept messages keep their place.
  * After a crash a message is parked, or at the place where it was sent or saved, or (before the ack) in both places
  * under one id. No message is lost.
  *
@@ -43,6 +43,7 @@ typedef struct relmq__walk {
 	relmq__limit limit;
 	uint64_t row;       /* during decide(): the id of the message's row in message_parked; 0: it is in the queue */
 	uint64_t parked_us; /* during decide(): that row's parked_at, since 1970; 0: the message is in the queue */
+	int64_t run;        /* private: marks the messages that this walk has replayed; 0: there are none */
 	/* Results so far. They are never cleared, so several walks add up. */
 	uint64_t there, seen, replayed, dropped;
 	uint64_t refused; /* by the destination; these messages stay parked */
@@ -54,5 +55,10 @@ typedef struct relmq__walk {
 /** Blocks until the last message is decided and settled. After a refusal the walk goes on, and fails at the end with
  *  the first refusal's reason. A destination that refuses ten messages in a row gets no more. */
 [[nodiscard]] relmq_code relmq__walk_run(relmq__walk *w, relmq__error *err);
+
+/** For the walks over a queue and over rows: asks decide(), and marks a message that is to be replayed. */
+relmq__decision relmq__walk_decide(relmq__walk *w, relmq__msg *msg, const relmq__parked *what);
+/** Whether this walk has replayed the message, which has been parked again since. */
+bool relmq__walk_has_replayed(const relmq__walk *w, const relmq__msg *msg);
 
 #endif

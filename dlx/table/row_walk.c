@@ -200,13 +200,18 @@ static void decide(run *r, const relmq__parked_row *row)
 	relmq__walk *w = r->walk;
 	relmq__parked what;
 	row_decision c = { 0 };
-	relmq__parked_read(row->msg, w->queue, &what);
+	if (relmq__walk_has_replayed(w, row->msg)) {
+		w->there--;
+		relmq__msg_free(row->msg);
+		return;
+	}
 
+	relmq__parked_read(row->msg, w->queue, &what);
 	w->seen++;
 	w->row = row->name.id;
 	w->parked_us = row->name.born_us;
 	RELMQ_FAIL_POINT("dlx.decided");
-	relmq__decision decision = w->decide(w->arg, row->msg, &what);
+	relmq__decision decision = relmq__walk_decide(w, row->msg, &what);
 	w->row = w->parked_us = 0;
 
 	w->enough = decision == RELMQ__ENOUGH;

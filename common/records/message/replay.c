@@ -5,6 +5,7 @@
 
 #define H_FORCE        "x-relmq-replay-force"
 #define H_OUT_OF_ORDER "x-relmq-replay-out-of-order"
+#define H_RUN          "x-relmq-replay-run"
 
 bool relmq__is_replay(const relmq__msg *m)
 {
@@ -32,4 +33,16 @@ bool relmq__replay_set_flags(relmq__msg *m, relmq__replay_flags flags)
 	if (flags.out_of_order)
 		added[count++] = relmq__entry_int(H_OUT_OF_ORDER, 1);
 	return relmq__msg_edit_headers(m, names, 2, added, count);
+}
+
+bool relmq__replay_set_run(relmq__msg *m, int64_t run)
+{
+	static const char *const names[] = { H_RUN };
+	const amqp_table_entry_t added = relmq__entry_int(H_RUN, run);
+	return relmq__msg_edit_headers(m, names, 1, &added, 1);
+}
+
+int64_t relmq__replay_run_of(const relmq__msg *m)
+{
+	return relmq__msg_header_int(m, H_RUN, 0);
 }

@@ -23,4 +23,10 @@ relmq__replay_flags relmq__replay_flags_of(const relmq__msg *m);
 /** Gives the message these flags and no others. False: out of memory. */
 bool relmq__replay_set_flags(relmq__msg *m, relmq__replay_flags flags);
 
+/** Notes in the message which run of a command sends it back. The note outlasts the next parking. False: out of
+ *  memory. */
+bool relmq__replay_set_run(relmq__msg *m, int64_t run);
+/** 0: no command has replayed the message. */
+int64_t relmq__replay_run_of(const relmq__msg *m);
+
 #endif
