@@ -4,6 +4,7 @@
 #include "consumer/delivery/once_per.h"
 #include "mq/fields.h"
 #include "records/message/conflict.h"
+#include "records/message/envelope.h"
 
 #define HOW_TO_RUN "`relmq parked replay --force` runs it as a new message"
 
@@ -48,11 +49,10 @@ void relmq__conflict_judge_id(relmq_delivery *d)
 		relmq__delivery_move(d, RELMQ__DELIVERY_DUPLICATE);
 }
 
-/* A retry or a replay is no second message: a person may have corrected its payload. */
+/* An edited message is no second one. It keeps its idempotency key, so that it cannot take effect twice. */
 bool relmq__conflict_differs_from_call(const relmq_delivery *d)
 {
-	bool has_run_before = d->attempt > 1 || relmq__msg_header(d->msg, "x-relmq-replayed") != NULL;
-	return relmq__conflict_reuses_id(d) && !has_run_before;
+	return relmq__conflict_reuses_id(d) && relmq__msg_header(d->msg, RELMQ__EDITED) == NULL;
 }
 
 void relmq__conflict_reject_for_call(relmq_delivery *d)

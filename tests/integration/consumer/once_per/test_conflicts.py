@@ -158,6 +158,17 @@ class External(AnyHandler):
         self.until_done(1)
         self.assertEqual((self.number(COUNT), list(self.parked())), (1, ["a"]))
 
+    def test_a_replay_is_not_called_under_the_id_of_another_payloads_call(self):
+        self.begin(once_per=None)
+        self.run_each(refund("a", 10, gate="rejects"))
+        self.write(refund("a", 5, gate="fails after commit"))
+        self.until_sql("SELECT failures FROM message_failure", 2)
+        self.until(lambda: self.call("relmq", "parked", "list", "--queue", "orders", "--json").count("\n"), 2)
+
+        self.replay("--limit", "1")
+        self.until(lambda: any("may have taken effect" in reason for reason in self.parked().values()))
+        self.assertEqual(self.sql(CALLS), "a as a,a as a")
+
     def test_a_corrected_message_runs_after_a_rejection(self):
         self.begin()
         self.run_each(refund("a", 10, gate="rejects"), refund("b", 5))
