@@ -47,7 +47,8 @@ void relmq__repair_judge_step(relmq_delivery *d);
 /* Lets the copies of a failing message share one series of attempts and one parking. README.md has the rules. Both
  * functions are called outside a transaction. If message_failure cannot be read, they drop nothing. */
 
-/** Call before QUEUED deliveries of one queue run. True: some have become DUPLICATE. Usually needs no round trip. */
+/** Call before QUEUED deliveries of one queue run. True: some have become DUPLICATE or REJECT. Usually needs no
+ *  round trip. */
 bool relmq__copies_drop(relmq__recorder *r, relmq__work_queue *q, relmq_delivery *const *ds, size_t n);
 /** Call after RETRY or REJECT, before the failure is recorded. True: the delivery is DUPLICATE now. */
 bool relmq__copies_drop_failed(relmq__recorder *r, relmq__work_queue *q, relmq_delivery *d, bool retries);

@@ -1,5 +1,5 @@
 /* consumer/admission/copies.c - drops a delivery if another copy of its message awaits a retry or is parked, or
- * was dropped after this one was written. */
+ * was dropped after this one was written. Rejects a copy of a dropped message that has no time of writing. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -48,6 +48,11 @@ static bool was_written_before(const relmq_delivery *d, int64_t dropped_us)
 	return created_us != 0 && created_us <= dropped_us;
 }
 
+static bool is_undated(const relmq_delivery *d)
+{
+	return relmq__msg_header_int(d->msg, "x-relmq-created-us", 0) == 0;
+}
+
 /* A row of message_deferred also stands for the copies that it has counted, and one of those may be sent anew. */
 static bool has_later_copy(relmq__db *db, const relmq_delivery *d, int64_t dropped_us)
 {
@@ -73,6 +78,21 @@ static bool is_covered_by(const relmq__recorder *r, const relmq_delivery *d, MYS
 	return !has_later_copy(r->db, d, dropped_us);
 }
 
+/* Nothing tells whether such a message is a late copy, or is sent anew on purpose. */
+static bool may_be_copy_of_dropped(const relmq_delivery *d, MYSQL_ROW row)
+{
+	return d->state == RELMQ__DELIVERY_QUEUED && row[DROPPED_US] != NULL && is_undated(d) &&
+	    relmq__hash_read(row[HASH]) == d->inbox.payload_hash;
+}
+
+static void reject(relmq_delivery *d)
+{
+	relmq_delivery_reason(d,
+	    "a message with this id and payload was dropped, and this one has no time of writing; drop it too if it is"
+	    " a copy, and otherwise replay it");
+	relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
+}
+
 static void drop(relmq__work_queue *q, relmq_delivery *d)
 {
 	LOG_ABOUT(d->msg, d->queue,
@@ -93,7 +113,7 @@ static void list_id(relmq__buf *ids, size_t number, const relmq_delivery *d, boo
 	relmq__list_number(ids, in_table);
 }
 
-/* Drops each delivery in `ids` of which another copy has failed; true if any was dropped. message_failure does not show
+/* Drops each delivery in `ids` of which another copy has failed; true if any has got an outcome. message_failure does not show
  * a purge of a parking queue. So if the parking queue may lack the failed copy, the delivery is kept and listed in
  * `doubtful` (unless NULL), for the caller to look up in message_parked. */
 static bool drop_listed(relmq__recorder *r, relmq__work_queue *q, relmq_delivery *const *ds, size_t n,
@@ -105,8 +125,13 @@ static bool drop_listed(relmq__recorder *r, relmq__work_queue *q, relmq_delivery
 
 	for (MYSQL_ROW row; rows != NULL && (row = mysql_fetch_row(rows)) != NULL;) {
 		size_t i = strtoul(row[NUMBER], NULL, 10) % n;
-		if (!is_covered_by(r, ds[i], row))
+		if (!is_covered_by(r, ds[i], row)) {
+			if (may_be_copy_of_dropped(ds[i], row)) {
+				reject(ds[i]);
+				any = true;
+			}
 			continue;
+		}
 
 		/* Unless an operator has dropped the failed message, it must be known to exist, or both would be gone. */
 		if (row[PARKED_IN] != NULL && (asked == NULL || strcmp(asked, row[PARKED_IN]) != 0)) {
@@ -133,8 +158,11 @@ static bool drop_copies(relmq__recorder *r, relmq__work_queue *q, relmq_delivery
 	for (size_t i = 0; i < n; i++) {
 		uint64_t hash = relmq__delivery_id_hash(ds[i]);
 		bool has_failed = ds[i]->attempt == 1 && atomic_load(slot_of(q, hash)) == hash;
-		bool may_be_copy = ask_for_all || has_failed || relmq__parked_filter_has_id(&q->parked, hash) ||
-		    was_written_before(ds[i], atomic_load(&q->parked.last_drop_us));
+		int64_t last_drop_us = atomic_load(&q->parked.last_drop_us);
+		bool may_predate_drop =
+		    last_drop_us != 0 && (is_undated(ds[i]) || was_written_before(ds[i], last_drop_us));
+		bool may_be_copy =
+		    ask_for_all || has_failed || may_predate_drop || relmq__parked_filter_has_id(&q->parked, hash);
 		if (!may_be_copy || !may_be_dropped(q, ds[i]))
 			continue;
 
