@@ -40,6 +40,7 @@ static const need all_needs[] = {
 	{ "relmq_consumer_sum", "report", { [RELAY] = SELECT, [CONSUMER] = DML } },
 	{ "relmq_process", "server", { [RELAY] = DML, [CONSUMER] = DML } },
 	{ "relmq_loss", "setting", { [RELAY] = DML, [CONSUMER] = DML } },
+	{ "relmq_retired", "retired_at", { [CONSUMER] = SELECT } },
 	{ "relmq_schema_addition", "version", { [CONSUMER] = SELECT } },
 };
 
