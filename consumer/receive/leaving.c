@@ -10,6 +10,7 @@
 enum {
 	CUT_OFF_MS = 5000,   /* without the database until a channel closes; twice as long with deliveries */
 	STEP_DOWN_MS = 1000, /* for running handlers to finish before their channel closes */
+	PARKING_MS = 5000,   /* for a message to be parked after its call has failed */
 	IDLE_MS = 1000,      /* without a backlog until a channel counts as idle */
 	RENEWED_MS = 5000    /* after a change of the prefetch, until the standbys have subscribed anew */
 };
@@ -50,6 +51,19 @@ static size_t prefetch_of(const relmq__channel *c, size_t index)
 	return r->presence.absent[index] || r->by_queue[index].waits ? 0 : r->by_queue[index].prefetch;
 }
 
+/* The outcome of a call is lost with its channel, and the call is repeated. A queue with one attempt must not repeat a
+ * call that fails, so its open calls are awaited. The channel closes as soon as they are settled. */
+static int64_t time_to_finish_ms(const relmq__channel *c)
+{
+	int64_t most_ms = STEP_DOWN_MS;
+	for (size_t i = c->queue_index; i < c->queue_end; i++) {
+		const relmq__work_queue *q = &c->receiver->env->queues[i];
+		if (q->settings->max_attempts == 1 && relmq__handler_is_external(q->handler))
+			most_ms = relmq__max(most_ms, q->settings->handler_timeout_ms + PARKING_MS);
+	}
+	return most_ms;
+}
+
 static void follow_agreement(relmq__channel *c)
 {
 	const relmq__receiver_env *e = c->receiver->env;
@@ -66,7 +80,7 @@ static void follow_agreement(relmq__channel *c)
 			    q->settings->queue, agreed);
 
 		c->renews = true;
-		relmq__channel_leave(c, STEP_DOWN_MS);
+		relmq__channel_leave(c, time_to_finish_ms(c));
 		return;
 	}
 }
