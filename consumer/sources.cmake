@@ -15,6 +15,7 @@ list(APPEND relmq_library_sources
     consumer/delivery/delivery.c
     consumer/delivery/delivery_api.c
     consumer/delivery/emit.c
+    consumer/delivery/expiration.c
     consumer/delivery/identity.c
     consumer/delivery/once_per.c
     consumer/delivery/saga_answer.c

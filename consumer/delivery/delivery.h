@@ -189,7 +189,6 @@ struct relmq_delivery {
 		int64_t due_us;     /* the row's due time before it was taken, since 1970 by the database's clock */
 		uint64_t parked_id; /* not 0: the message is parked in this row of message_parked, and holds its key */
 		bool keeps_turn;    /* the row is given back with due_us, and not behind all other due rows */
-		bool overdue;       /* the message has outlasted its expiration, and was never started */
 	} row;
 
 	/* Owner: the worker, through inbox/, admission/, transaction/ and external/. The row in message_inbox. */
@@ -237,6 +236,7 @@ struct relmq_delivery {
 		uint64_t hash;        /* of the order key, as message_failure stores it; 0: none, or not known yet */
 		bool is_searched_for; /* a search of the inbox has given `verdict`, which is not RELMQ__IN_ORDER */
 		relmq__overtaking_verdict verdict;
+		bool is_unwatched; /* set when the message is parked: see relmq__failure */
 	} order;
 
 	/* Owner: the worker, in external/ and the external handler. The members from `start` on are also set
@@ -266,6 +266,7 @@ struct relmq_delivery {
 		uint64_t passed;      /* the worker's count of successes at this delivery's last database failure */
 		int64_t taken_ms;     /* when the worker took the delivery from its mailbox */
 		int64_t picked_ms;    /* when the worker first picked the delivery to run */
+		int64_t expires_ms;   /* see expiration.h; 0: never, or not read yet */
 		int64_t delay_ms;     /* with RETRY: the delay until the next run; 0: the message is parked */
 		size_t tier;          /* with a delay: the position of its entry in `tiers` */
 		bool isolated;        /* the delivery may have caused a failure, and shares no batch any more */

@@ -124,7 +124,8 @@ static bool start_router(relmq__engine *e, threads *t)
 		.control = &e->control,
 		.mailboxes = &e->mailboxes,
 		.sessions = &e->sessions,
-		.reporter = t->reporter };
+		.reporter = t->reporter,
+		.stats = &e->stats };
 	return start(&t->router, "router", relmq__router_main, &t->router_env);
 }
 

@@ -8,7 +8,6 @@
 #include "base/minmax.h"
 #include "mq/topology.h"
 #include "records/queues/ladder_names.h"
-#include "records/waiting/overtaking.h"
 
 enum {
 	ROWS_MAX = 100,   /* rows in one INSERT into message_failure */
@@ -63,6 +62,7 @@ static relmq__failure failure_of(const relmq_delivery *d)
 		.created_us = relmq__msg_header_int(d->msg, "x-relmq-created-us", 0),
 		.payload_hash = d->inbox.payload_hash,
 		.is_replay = d->order.is_replay,
+		.is_unwatched = d->order.is_unwatched,
 		.state = d->state == RELMQ__DELIVERY_ANSWERED ? RELMQ__FAILURE_ANSWERED : RELMQ__FAILURE_PARKED };
 
 	if (d->verdict == RELMQ_RETRY && d->worker.delay_ms > 0) {
@@ -194,19 +194,6 @@ bool relmq__recorded_renew_filter(relmq__recorder *r, relmq__work_queue *q)
 	relmq__parked_filter_fill(&q->parked, rows, began_us);
 	mysql_free_result(rows);
 	return true;
-}
-
-void relmq__recorded_watched(
-    relmq__recorder *r, const char *consumer, const relmq__buf *order_hashes, relmq__idset *watched)
-{
-	relmq__error err;
-	int64_t began_ms = relmq__now_ms();
-	if (began_ms < r->from_ms)
-		return;
-
-	relmq_code code = relmq__overtaking_find_watched(r->db, consumer, order_hashes, watched, &err);
-	if (code == RELMQ_EDB && r->db->class != RELMQ__DB_PERMANENT)
-		note_error(r, began_ms, &err);
 }
 
 bool relmq__recorded_failure(relmq__recorder *r, const relmq_delivery *d)

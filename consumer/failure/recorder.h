@@ -1,5 +1,5 @@
-/* consumer/failure/recorder.h - one thread's use of message_failure, outside any transaction. A missing or locked
- * table must not stop messages, so after such an error the recorder writes nothing for a while. */
+/* consumer/failure/recorder.h - one thread's use of message_failure, outside any transaction. A write that
+ * fails must not stop messages, so after such an error the recorder writes nothing for a while. */
 #ifndef RELMQ_CONSUMER_FAILURE_RECORDER_H
 #define RELMQ_CONSUMER_FAILURE_RECORDER_H
 
@@ -38,9 +38,6 @@ void relmq__record_replayed(relmq__recorder *r, relmq__failure_list *list);
 MYSQL_RES *relmq__recorded_waiting(relmq__recorder *r, const char *consumer, const relmq__buf *ids, bool any_in_table);
 /** Fills the queue's filter anew, if that is due. False: it is out of date, and another worker is still filling it. */
 bool relmq__recorded_renew_filter(relmq__recorder *r, relmq__work_queue *q);
-/** Like relmq__overtaking_find_watched(). Adds nothing if that is not known. */
-void relmq__recorded_watched(
-    relmq__recorder *r, const char *consumer, const relmq__buf *order_hashes, relmq__idset *watched);
 /** True only if the message is known to have failed before. */
 bool relmq__recorded_failure(relmq__recorder *r, const relmq_delivery *d);
 /** True only if the queue's parking queue is known to hold at least as many messages as message_failure records as

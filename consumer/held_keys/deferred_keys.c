@@ -14,7 +14,6 @@
 #include "mq/encode.h"
 
 enum {
-	EXPIRATION_LEAST_MS = 200,
 	STRIKES_MAX = 3,
 	ATTEMPTS_MAX = 1'000'000 /* bounds `attempts`, which an operator may have set to anything */
 };
@@ -42,15 +41,14 @@ typedef struct taking {
 	size_t count;
 } taking;
 
-enum { ROW_INDEX, ROW_KEY, ROW_ID, ROW_ATTEMPTS, ROW_COPIES, ROW_REASON, ROW_AGE, ROW_PROPS, ROW_HEADERS, ROW_BODY };
+enum { ROW_INDEX, ROW_KEY, ROW_ID, ROW_ATTEMPTS, ROW_COPIES, ROW_REASON, ROW_PROPS, ROW_HEADERS, ROW_BODY };
 enum { ROW_BORN = ROW_BODY + 1, ROW_DUE, ROW_DUE_US, ROW_JUDGED_AGO, ROW_FAILING_AGO, ROW_STRIKES };
 
-#define CREATED_AGO_MS RELMQ__AGE_US("d.created_at") " DIV 1000"
 #define JUDGED_AGO_US  "GREATEST(" RELMQ__AGE_US("d.judged_at") ", 0)"
 #define FAILING_AGO_US "GREATEST(" RELMQ__AGE_US("d.failing_since") ", 0)"
 #define ROW_COLUMNS                                                             \
 	"SELECT j.n, d.business_key, d.msg_id, d.attempts, d.copies, d.reason," \
-	" " CREATED_AGO_MS ", d.properties, d.headers, d.payload,"              \
+	" d.properties, d.headers, d.payload,"                                  \
 	" " RELMQ__BORN_US("d.created_at") ", " RELMQ__MAY_BE_TAKEN ", " RELMQ__EPOCH_US("d.next_attempt_at")
 #define HISTORY_COLUMNS ", " JUDGED_AGO_US ", " FAILING_AGO_US ", d.strikes"
 
@@ -72,14 +70,6 @@ static bool reject_damaged(relmq_delivery *d, amqp_bytes_t id, amqp_bytes_t key)
 	relmq_delivery_reason(d, "message_deferred held its properties or headers damaged");
 	relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
 	return relmq__msg_set_props(d->msg, &props);
-}
-
-/* An expiration of 0 asks for a consumer that is ready at once. A row waits for a poll, so it gets a minimum time. */
-static bool is_overdue(const relmq__msg *m, int64_t age_ms)
-{
-	char digits[24];
-	return (m->props._flags & AMQP_BASIC_EXPIRATION_FLAG) != 0 && age_ms > EXPIRATION_LEAST_MS &&
-	    age_ms > strtoll(relmq__bytes_text(m->props.expiration, digits, sizeof(digits)), NULL, 10);
 }
 
 /* A row without a failure history waits too if a failed probe has deferred it: see waits_before_us. Any answer lets it
@@ -129,9 +119,6 @@ static relmq_delivery *read_row(const taking *t, const relmq__chosen_row *c, MYS
 		relmq__delivery_free(d);
 		return NULL;
 	}
-
-	bool has_never_run = attempts == 0 && !c->may_crash && d->history.failing_us == 0;
-	d->row.overdue = has_never_run && is_overdue(msg, strtoll(row[ROW_AGE], NULL, 10));
 	return d;
 }
 

@@ -86,20 +86,17 @@ void relmq__scheduler_free_batches(relmq__scheduler *scheduler, struct relmq__ke
 	}
 }
 
-/* Rejects a message without running it if an operator has used up its row's attempts, or if there is no broker and the
- * message has outlasted its expiration. */
+/* Rejects a message without running it if an operator has used up its row's attempts. */
 static void give_up_if_over(const relmq__scheduler *scheduler, relmq_delivery *d)
 {
 	int64_t max = scheduler->env->queues[d->queue_index].settings->max_attempts;
-	if (d->state == RELMQ__DELIVERY_QUEUED && (int64_t) d->attempt > max) {
-		d->attempt--;
-		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
-		if (d->reason[0] == '\0')
-			relmq_delivery_reason(d, "given up before its first attempt");
-	} else if (d->state == RELMQ__DELIVERY_QUEUED && d->row.overdue && scheduler->env->without_broker) {
-		relmq_delivery_reason(d, "expired: it was not consumed within the time that it had");
-		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
-	}
+	if (d->state != RELMQ__DELIVERY_QUEUED || (int64_t) d->attempt <= max)
+		return;
+
+	d->attempt--;
+	relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
+	if (d->reason[0] == '\0')
+		relmq_delivery_reason(d, "given up before its first attempt");
 }
 
 void relmq__scheduler_hand_over(relmq__scheduler *scheduler, relmq__key_batch *batch, unsigned queue_index)

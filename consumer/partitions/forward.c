@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "consumer/delivery/expiration.h"
 #include "consumer/partitions/route.h"
 #include "dlx/ladder/ladder.h"
 #include "mq/priority.h"
@@ -195,6 +196,8 @@ static bool address(relmq__queue_router *r, relmq_delivery *d, unsigned partitio
 	unsigned version = relmq__conn_version(&r->sender.conn);
 
 	if (relmq__msg_header(m, RELMQ__H_MARKER) != NULL && !relmq__msg_edit_headers(m, marker, 1, NULL, 0))
+		return false;
+	if (!relmq__expiration_note_arrival(d, relmq__totals_clock_us(r->env->stats)))
 		return false;
 	if (!relmq__ladder_to_partition(m, r->name, partition))
 		return false;

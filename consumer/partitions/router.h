@@ -3,6 +3,7 @@
 #ifndef RELMQ_CONSUMER_PARTITIONS_ROUTER_H
 #define RELMQ_CONSUMER_PARTITIONS_ROUTER_H
 
+#include "consumer/report/stats.h"
 #include "consumer/threads/control.h"
 #include "consumer/threads/session_pool.h"
 
@@ -15,6 +16,7 @@ typedef struct relmq__router_env {
 	relmq__mailboxes *mailboxes;
 	relmq__session_pool *sessions;
 	relmq__reporter *reporter;
+	const relmq__totals *stats;
 } relmq__router_env;
 
 void *relmq__router_main(void *arg); /* `arg` is a relmq__router_env * */

@@ -49,6 +49,7 @@ typedef struct relmq__work_queue {
 		atomic_bool leaves;        /* the queue is paused, or this process steps down for another */
 		_Atomic int64_t paused_ms; /* the length of the last pause by hand, which is added to the retention */
 		atomic_bool shares_name;   /* another queue has this name in message_inbox and message_deferred */
+		atomic_bool has_old_peer;  /* see relmq__peers.is_older */
 		atomic_bool cannot_answer; /* the outbox sends to another virtual host, so a saga's commands wait */
 		/* With cannot_answer: when the outbox left this virtual host, or 0. Older commands still run. */
 		_Atomic int64_t outbox_left_us;

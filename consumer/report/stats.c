@@ -2,8 +2,16 @@
 #include "consumer/report/stats.h"
 
 #include <string.h>
+#include <time.h>
 
+#include "base/clock.h"
 #include "json/write.h"
+
+int64_t relmq__totals_clock_us(const relmq__totals *s)
+{
+	int64_t ahead_us = atomic_load(&s->clock_ahead_us);
+	return ahead_us != 0 ? relmq__now_us() + ahead_us : (int64_t) time(NULL) * 1'000'000;
+}
 
 void relmq__totals_read(const relmq__totals *s, unsigned workers_up, bool broker_up, relmq_consumer_stats *out)
 {

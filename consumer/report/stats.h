@@ -40,6 +40,9 @@ typedef struct relmq__totals {
 	atomic_bool purge_refused; /* a worker has logged that the server refuses the purge */
 } relmq__totals;
 
+/** The time since 1970 by the database's clock. For a moment after the start, this host's clock stands in. */
+int64_t relmq__totals_clock_us(const relmq__totals *s);
+
 void relmq__totals_read(const relmq__totals *s, unsigned workers_up, bool broker_up, relmq_consumer_stats *out);
 /** Writes one JSON object. Means and percentiles cover the time since `before`. */
 void relmq__totals_json(relmq__buf *out, const relmq_consumer_stats *before, const relmq_consumer_stats *now);

@@ -112,4 +112,5 @@ void relmq__agree_on_values(relmq__agreement_step *s)
 	if (s->q->settings->consumers != RELMQ__CONSUMERS_ALL && !s->q->without_broker)
 		agree_on_prefetch(s);
 	agree_on_held_keys(s);
+	atomic_store(&s->q->agreed.has_old_peer, s->peers->is_older);
 }

@@ -4,7 +4,9 @@
 
 #include "base/clock.h"
 #include "consumer/admission/admission.h"
+#include "consumer/delivery/expiration.h"
 #include "consumer/inbox/hashes.h"
+#include "consumer/inbox/inbox.h"
 #include "consumer/worker/parts.h"
 
 enum { END_SILENT_MS = 1000 };
@@ -149,6 +151,36 @@ static size_t admit_events(relmq__worker_context *w)
 	return 0;
 }
 
+/* Cuts the pick before a message that has expired, and rejects such a message if it is the first. A later turn passes
+ * it on. One whose id is done goes on, to end as a duplicate or a conflict. */
+static size_t reject_expired(relmq__worker_context *w)
+{
+	size_t fresh = 0;
+	for (; fresh < w->picked_count; fresh++) {
+		relmq_delivery *d = w->picked[fresh];
+		if (relmq__expiration_applies(d))
+			relmq__expiration_read(d, relmq__totals_clock_us(w->env->stats));
+		if (relmq__expiration_has_passed(d))
+			break;
+	}
+	if (fresh > 0)
+		return fresh;
+
+	relmq__error err;
+	relmq__inbox_state state;
+	relmq_delivery *d = w->picked[0];
+	if (relmq__inbox_known(&w->db, &w->transaction.sql, &d, 1, &state, &err) != RELMQ_OK) {
+		relmq__worker_recover(w, &err);
+		return 0;
+	}
+	if (state == RELMQ__INBOX_DONE)
+		return 1;
+
+	relmq_delivery_reason(d, "expired: it was not consumed within the time that it had");
+	relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
+	return 0;
+}
+
 /* Cuts the pick so that a repair runs by itself, and an original that came before it runs first. A later turn passes on
  * a repair that does not run. */
 static size_t admit_repair(relmq__worker_context *w)
@@ -227,6 +259,7 @@ static relmq__check_fn *const checks[] = {
 	relmq__replays_learn_keys,    /* replays */
 	relmq__lists_join,            /* held keys */
 	admit_events,                 /* bindings */
+	reject_expired,               /* `expiration` */
 	relmq__replays_admit,         /* replays */
 	admit_repair,                 /* repairs */
 	avoid_locked_claims,          /* external handlers */

@@ -150,7 +150,7 @@ static void return_to_row(move *m, relmq_delivery *d, const relmq__gate *gate)
 	m->returned++;
 }
 
-/* Such a message stays in the prefetch, so that those behind it stay in the broker, which alone lets them expire. */
+/* Such a message stays in the prefetch, so that those behind it stay in the broker, where they expire at no cost. */
 static bool expires_in_broker(const relmq_delivery *d)
 {
 	return d->row.key_batch == NULL && (d->msg->props._flags & AMQP_BASIC_EXPIRATION_FLAG) != 0;

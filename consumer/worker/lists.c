@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/failpoint.h"
 #include "consumer/admission/admission.h"
+#include "consumer/delivery/expiration.h"
 #include "consumer/worker/parts.h"
 
 enum { NO_LISTS_MS = 1000 }; /* how long the answer "no lists" is used */
@@ -26,7 +27,8 @@ static bool can_ask_in_opening(const relmq__worker_context *w, const relmq_deliv
 	relmq__work_queue *q = w->transaction.queue;
 	return relmq__transaction_has_opening(&w->transaction, d) && !w->deferrals[q->index].met_list &&
 	    q->rate.burst == 0 && !relmq__is_repair(d) && !relmq__foreign_bindings_match(q, d) &&
-	    !relmq__replays_concern(q, d) && w->db.server_defaults.level != RELMQ__LEVEL_READ_UNCOMMITTED;
+	    !relmq__expiration_applies(d) && !relmq__replays_concern(q, d) &&
+	    w->db.server_defaults.level != RELMQ__LEVEL_READ_UNCOMMITTED;
 }
 
 /* Asks the database, and appends each picked delivery whose key has a list to that list. */

@@ -214,6 +214,7 @@ static relmq_code give_up(relmq__outcomes *o, relmq_delivery *d, relmq__error *e
 
 	/* Only this row shows a message in the parking queue, so such a message waits for a session. */
 	relmq__hashes_set_keys(d);
+	d->order.is_unwatched = atomic_load(&q->agreed.has_old_peer);
 	code = relmq__record_failure(&o->recorder, d, err);
 	if (code != RELMQ_OK && d->state != RELMQ__DELIVERY_ANSWERED)
 		return code;

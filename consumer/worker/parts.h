@@ -269,7 +269,8 @@ void relmq__alone_note_turn_end(relmq__worker_context *w);
 
 /* Judges a replay where it takes effect, and keeps the record by which a later replay is judged. */
 
-/** Makes the queue's filter know each picked key that has a watched dead letter. Lets the whole pick pass. */
+/** Makes the queue's filter know each picked key that has a watched dead letter. Lets the whole pick pass, or
+ *  nothing if message_failure cannot be read. */
 relmq__check_fn relmq__replays_learn_keys;
 /** Call after relmq__replays_learn_keys(). Whether relmq__replays_admit() has work with the delivery. That work is only
  *  right once it is known that the delivery's key has no list. */

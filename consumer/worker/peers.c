@@ -29,6 +29,7 @@ static void add(relmq__peers *p, const relmq__settings *s, const relmq__work_que
 		p->unacked = w->unacked_count;
 	p->subscribed |= r->partitions.subscribed;
 	p->holds_keys = p->holds_keys || w->holds_keys;
+	p->is_older = p->is_older || strverscmp(r->version, "0.8.0") < 0;
 	if (subscribed) {
 		p->can_work = p->can_work || (alike && !w->failing);
 		p->other_inbox = p->other_inbox || strcmp(w->inbox, inbox) != 0;

@@ -11,6 +11,7 @@ typedef struct relmq__peers { /* the other processes of one queue, in this virtu
 	bool holds_keys;                 /* a peer wants on_retry "hold_key" */
 	bool can_work;                   /* a peer is subscribed, and its handler does not fail */
 	bool other_inbox;                /* a peer has another `name` in message_inbox */
+	bool is_older;                   /* a peer's release does not note the followers of dead letters */
 } relmq__peers;
 
 /** Reads the peers of each queue into out[0..count), which is valid also after a failure. `process` is this process's

@@ -23,14 +23,16 @@ static bool awaits_run(const relmq__worker_context *w, const relmq_delivery *d)
 /* --- the keys that have a dead letter ---------------------------------------------------------- */
 
 /* The filter lacks what another process has parked since it was read. That matters only for a key which has come here
- * from that process meanwhile. */
-static bool may_lack_key(const relmq__parked_filter *f, bool is_current, const relmq_delivery *d)
+ * from that process meanwhile. Any key may have done so if the filter could not be renewed. */
+static bool may_lack_key(const relmq__parked_filter *f, int64_t now_us, const relmq_delivery *d)
 {
-	return d->order.hash != 0 && (!is_current || d->order.taken_over_us > atomic_load(&f->read_us));
+	int64_t read_us = atomic_load(&f->read_us);
+	bool is_current = read_us != 0 && now_us - read_us < RELMQ__PARKED_IDS_MS * INT64_C(1000);
+	return d->order.hash != 0 && (!is_current || d->order.taken_over_us > read_us);
 }
 
 /* One question serves all deliveries that the worker has. */
-static void ask_for_keys(relmq__worker_context *w, bool is_current)
+static relmq_code ask_for_keys(relmq__worker_context *w, int64_t now_us, relmq__error *err)
 {
 	relmq__work_queue *q = w->transaction.queue;
 	relmq__buf hashes = {};
@@ -41,20 +43,25 @@ static void ask_for_keys(relmq__worker_context *w, bool is_current)
 		if (!awaits_run(w, d))
 			continue;
 		relmq__hashes_set_keys(d);
-		if (may_lack_key(&q->parked, is_current, d))
+		if (may_lack_key(&q->parked, now_us, d))
 			relmq__list_number(&hashes, d->order.hash);
-		d->order.taken_over_us = 0;
 	}
 
-	if (relmq__idset_init(&watched, 0))
-		relmq__recorded_watched(&w->outcomes.recorder, q->consumer, &hashes, &watched);
+	relmq_code code = relmq__idset_init(&watched, 0) ? RELMQ_OK : relmq__fail_nomem(err);
+	if (code == RELMQ_OK && (hashes.len > 0 || hashes.failed))
+		code = relmq__overtaking_find_watched(&w->db, q->consumer, &hashes, &watched, err);
 
-	TAILQ_FOREACH (d, &w->queue.all, link)
-		if (watched.count > 0 && awaits_run(w, d) && relmq__idset_has(&watched, d->order.hash))
+	TAILQ_FOREACH (d, &w->queue.all, link) {
+		if (code != RELMQ_OK || !awaits_run(w, d))
+			continue;
+		d->order.taken_over_us = 0;
+		if (watched.count > 0 && relmq__idset_has(&watched, d->order.hash))
 			relmq__parked_filter_add_key(&q->parked, d->order.hash);
+	}
 
 	relmq__idset_free(&watched);
 	relmq__buf_free(&hashes);
+	return code;
 }
 
 size_t relmq__replays_learn_keys(relmq__worker_context *w)
@@ -66,14 +73,25 @@ size_t relmq__replays_learn_keys(relmq__worker_context *w)
 	if (!has_key)
 		return w->picked_count;
 
-	bool is_current = relmq__recorded_renew_filter(&w->outcomes.recorder, q);
-	for (size_t i = 0; i < w->picked_count; i++) {
-		if (may_lack_key(&q->parked, is_current, w->picked[i])) {
-			ask_for_keys(w, is_current);
-			break;
-		}
-	}
-	return w->picked_count;
+	int64_t began_us = relmq__now_us();
+	(void) relmq__recorded_renew_filter(&w->outcomes.recorder, q);
+
+	bool lacks_key = false;
+	for (size_t i = 0; i < w->picked_count; i++)
+		lacks_key = lacks_key || may_lack_key(&q->parked, began_us, w->picked[i]);
+
+	relmq__error err;
+	if (!lacks_key || ask_for_keys(w, began_us, &err) == RELMQ_OK)
+		return w->picked_count;
+
+	/* A message that ran now could overtake a dead letter unnoted. Messages without a key go on meanwhile. */
+	int64_t took_ms = relmq__now_ms() - began_us / 1000;
+	relmq_delivery *d;
+	TAILQ_FOREACH (d, &w->queue.all, link)
+		if (awaits_run(w, d) && d->order.hash != 0)
+			relmq__worker_queue_back_off(&w->queue, d, relmq__now_ms() + RETRY_MS, took_ms);
+	relmq__worker_recover(w, &err);
+	return 0;
 }
 
 bool relmq__replays_concern(const relmq__work_queue *q, const relmq_delivery *d)

@@ -180,7 +180,7 @@ static relmq_code park_row(
 	    memcmp(row[KEY], l->key, key_len) != 0)
 		return code;
 
-	const relmq__failure failure = { m->q->inbox, m->q->queue, .state = RELMQ__FAILURE_PARKED,
+	relmq__failure failure = { m->q->inbox, m->q->queue, .state = RELMQ__FAILURE_PARKED,
 		.order_hash = key_to_watch(l, msg), .parked_before = m->parked++, .is_replay = relmq__is_replay(msg) };
 	bool holds = false;
 	code = will_hold_key(m, l, c->handle, msg, &holds, err);
@@ -188,6 +188,10 @@ static relmq_code park_row(
 		code = park_in_place(m, c->handle, row, msg, err);
 	else if (code == RELMQ_OK)
 		code = park(m, msg, relmq__field_number(row[ATTEMPTS]), row[REASON], err);
+
+	/* The list may end here. A consumer then runs the key's next message from the broker at once, before it has
+	 * read that the key is watched. */
+	failure.is_unwatched = !holds && m->q->settings->broker != RELMQ__BROKER_NONE;
 
 	note(m, row[ID]);
 	relmq__failure_note(&m->failures, msg, failure);

@@ -42,6 +42,8 @@ static void add_watch(relmq__buf *sql, const relmq__failure *f)
 		relmq__buf_addf(sql, ",NULL," RELMQ__MOMENT ")", (long long) RELMQ__PARKED_LONG_AGO_US);
 	else if (f->order_hash == 0)
 		relmq__buf_adds(sql, ",NULL,NULL)");
+	else if (f->is_unwatched)
+		relmq__buf_addf(sql, ",NULL," RELMQ__FROM_NOW ")", (long long) f->parked_before);
 	else
 		relmq__buf_addf(sql, ",%llu," RELMQ__FROM_NOW ")", (unsigned long long) f->order_hash,
 		    (long long) f->parked_before);

@@ -43,6 +43,7 @@ typedef struct relmq__failure {
 	uint64_t order_hash;    /* not 0: the message is parked now, and its key is watched: see overtaking.h */
 	unsigned parked_before; /* with order_hash: how many messages the same transaction has parked before */
 	bool is_replay;         /* it was parked before this failure */
+	bool is_unwatched;      /* with order_hash: a later message could pass unnoted, so only the time is recorded */
 } relmq__failure;
 
 /* A list of messages whose rows get a new state together. A zeroed struct is an empty list. */

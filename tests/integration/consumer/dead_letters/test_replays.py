@@ -345,6 +345,97 @@ class InTheBroker(Replays):
         self.until_sql(EFFECTS, "v4,other")
         self.until_refused("v3", OVERTAKEN)
 
+    def test_a_message_waits_while_its_keys_dead_letters_cannot_be_read(self):
+        consumer = self.begin()
+        self.run_each(bad("v3"))
+        self.stop(consumer)
+        self.consumer()
+        self.write(good("first") | {"key": ""})
+        self.until_done(1)
+
+        locker = self.session()
+        locker.sql("LOCK TABLES message_failure WRITE")
+        self.write(good("v4"), good("keyless") | {"key": ""})
+        self.until_sql(EFFECTS, "first,keyless")
+        locker.sql("UNLOCK TABLES")
+
+        self.until_done(3)
+        self.assertIn(OVERTAKEN, self.replay(status=1))
+
+    def test_what_is_parked_by_hand_is_judged_by_the_inbox(self):
+        """Its key's next message may come from the broker before a consumer knows of the parking."""
+        self.begin(max_attempts=3, tiers=["1h"])
+        self.write(bad("v2"), good("v3"), bad("a1", key="a"), good("a2", key="a"))
+        self.until_sql("SELECT COUNT(*), SUM(attempts), SUM(starts) FROM message_deferred", "4 2 0")
+        self.call("relmq", "waiting", "park", "--all", "--yes")
+        self.assertEqual(self.number(WATCHED), 0)
+
+        self.run_each(good("v4"))
+        self.mend()
+        self.assertIn("2 message(s) stay: " + OVERTAKEN, self.replay(status=1))
+        self.until_sql(EFFECTS, "v4,a1,a2")
+
+    def test_no_watch_begins_beside_a_consumer_that_would_not_keep_it(self):
+        consumer = self.begin()
+        self.until_sql("SELECT COUNT(*) FROM relmq_consumer WHERE queue = 'orders'", 1)
+        consumer.kill()
+        consumer.wait()
+        self.sql("UPDATE relmq_consumer SET report = JSON_SET(report, '$.version', '0.7.0'),"
+                 " expires_at = expires_at + INTERVAL 1 HOUR")
+
+        self.consumer()
+        self.run_each(bad("v3"), bad("other", key="other"))
+        self.assertEqual(self.number(WATCHED), 0)
+        self.run_each(good("v4"))
+        self.mend()
+        self.assertIn("1 message(s) stay: " + OVERTAKEN, self.replay(status=1))
+        self.until_sql(EFFECTS, "v4,other")
+
+    def test_a_replay_passes_over_what_fails_again_meanwhile(self):
+        """From RabbitMQ 4 on, the message with a priority returns to the front of the parking queue."""
+        self.begin()
+        self.sql("INSERT INTO message_outbox (routing_key, msg_id, payload, properties) VALUES ('orders', 'bad', %s,"
+                 """ '{"priority": 9}')""", self.payload(message("bad", 42, gate="never")))
+        self.until(self.parked)
+        self.write(*(bad(f"m{n}", key=f"k{n}") for n in range(30)))
+        self.until_sql("SELECT COUNT(*) FROM message_failure WHERE state = 2", 31)
+        self.mend()
+
+        self.assertIn("31 of 31 parked message(s) replayed", self.replay("--rate", "2"))
+        self.until_done(30)
+        self.assertEqual(self.sql("SELECT failures FROM message_failure WHERE msg_id = 'bad'"), "2")
+
+    def test_a_row_that_fails_again_is_not_replayed_from_the_parking_queue(self):
+        self.begin()
+        self.run_each(message("bad", 42, gate="never"), *(bad(f"m{n}", key=f"k{n}") for n in range(3)))
+        watch = self.start("relmq", "parked", "watch")
+        self.until_sql("SELECT COUNT(*) FROM message_parked", 4)
+        self.stop(watch)
+        self.run_each(bad("queued"))
+        self.mend()
+
+        self.assertIn("5 of 5 parked message(s) replayed", self.replay("--rate", "2"))
+        self.until_done(4)
+        self.assertEqual(self.sql("SELECT failures FROM message_failure WHERE msg_id = 'bad'"), "2")
+
+    def test_another_clients_copy_of_a_dropped_message_is_parked(self):
+        def send(m):
+            self.publish("orders", {"payload": self.payload(m), "payload_encoding": "string",
+                                    "properties": {"message_id": m["id"]}})
+
+        self.begin()
+        send(bad("x"))
+        self.until(self.parked)
+        self.call("relmq", "parked", "drop", "--yes", "1", "--save", self.folder / "dropped", "x")
+        self.mend()
+
+        send(good("other"))
+        send(bad("x"))
+        self.until(lambda: "was dropped, and this one has no time of writing" in self.parked().get("x", ""))
+        self.until_sql(EFFECTS, "other")
+        self.replay()
+        self.until_sql(EFFECTS, "other,x")
+
     def test_a_shovel_is_judged_behind_a_router(self):
         self.use()
         self.expire(good("v3"))
