@@ -12,6 +12,7 @@
 #include "consumer/admission/admission.h"
 #include "consumer/delivery/saga_answer.h"
 #include "consumer/inbox/preempt.h"
+#include "db/literal.h"
 #include "records/homes/vhost.h"
 #include "records/saga/saga.h"
 #include "spans/context.h"
@@ -44,7 +45,8 @@ typedef struct admission {
 	const relmq__participant *participant;
 	relmq__db *db;
 	relmq__buf *sql;
-	int64_t horizon_us; /* the inbox may have purged the id of a message written before then */
+	int64_t horizon_us;                    /* the inbox may have purged the id of a message written before then */
+	const relmq__consumer_queue *commands; /* the queue that `undoes` names, or NULL */
 	candidate *all;
 	size_t count;
 	relmq__preemption **ids;
@@ -95,21 +97,14 @@ static bool may_be_purged(const admission *a, const relmq_delivery *d, const cha
 
 /* --- undos -------------------------------------------------------------------------------- */
 
-/* The name in message_inbox of the queue that `undoes` names, or NULL. */
-static const char *consumer_of_commands(const admission *a)
+/* The queue that `undoes` names, or NULL. */
+static const relmq__consumer_queue *queue_of_commands(const admission *a)
 {
 	const relmq__consumer_settings *s = a->participant->settings;
 	for (size_t i = 0; i < s->queue_count; i++)
 		if (strcmp(s->queues[i].queue, a->participant->queue->settings->undoes) == 0)
-			return s->queues[i].name[0] != '\0' ? s->queues[i].name : s->queues[i].queue;
+			return &s->queues[i];
 	return NULL;
-}
-
-/* Can a command that never became DONE have left an effect? Assumes that it had the same kind of handler as its
- * undo. */
-static bool may_leave_effects(const relmq__handler *h)
-{
-	return relmq__handler_is_external(h) || h->ops->runs_user_code;
 }
 
 /* Lists the ids to read: the undo's own, and its command's if that went to the queue that `undoes` names. In another
@@ -120,15 +115,57 @@ static void list_ids(admission *a, candidate *c)
 	c->own.key = relmq__inbox_key_of(c->d);
 	a->ids[a->id_count++] = &c->own;
 
-	if (c->d->saga.role != RELMQ__ROLE_STEP_UNDO ||
-	    (sent_to != NULL && strcmp(sent_to, a->participant->queue->settings->undoes) != 0))
+	if (c->d->saga.role != RELMQ__ROLE_STEP_UNDO || a->commands == NULL)
+		return;
+	if (sent_to != NULL && strcmp(sent_to, a->commands->queue) != 0)
 		return;
 
-	c->command.key.consumer = consumer_of_commands(a);
+	c->command.key.consumer = a->commands->name[0] != '\0' ? a->commands->name : a->commands->queue;
 	c->command.key.id = (amqp_bytes_t){ c->own.key.id.len - strlen("/undo"), c->own.key.id.bytes };
 	c->command.has_effect = says(c->d, RELMQ__SAGA_H_DONE);
-	if (c->command.key.consumer != NULL)
-		a->ids[a->id_count++] = &c->command;
+	a->ids[a->id_count++] = &c->command;
+}
+
+/* A C handler's steps (relmq/step.h) stay committed when its command fails. Sets `has_effect` of such commands, and
+ * *found if it has changed one. A command that is DONE costs no query. */
+static relmq_code look_for_steps(admission *a, bool *found, relmq__error *err)
+{
+	int kind = a->commands != NULL ? a->commands->handler.kind : RELMQ__HANDLER_SQL;
+	if (kind != RELMQ__HANDLER_PLUGIN && kind != RELMQ__HANDLER_EMBEDDED)
+		return RELMQ_OK;
+
+	for (candidate *c = a->all; c < a->all + a->count; c++) {
+		relmq__preemption *command = &c->command;
+		if (command->key.consumer == NULL || command->found == RELMQ__ID_DONE || command->has_effect)
+			continue;
+
+		relmq__buf_reset(a->sql);
+		relmq__sql_addf(a->sql,
+		    "SELECT 1 FROM message_step WHERE consumer = %s:bytes AND entity = ", command->key.consumer);
+		relmq__sql_bytes(a->sql, command->key.id.bytes, command->key.id.len);
+
+		int64_t rows = 0;
+		relmq_code code = relmq__db_number(a->db, 0, &rows, err, "%s LIMIT 1", relmq__buf_text(a->sql));
+		if (code != RELMQ_OK)
+			return code;
+
+		command->has_effect = rows > 0;
+		*found = *found || rows > 0;
+	}
+	return RELMQ_OK;
+}
+
+/* Call with the commands' ids claimed. A command's transaction may have committed a step and rolled back while the claim
+ * waited for it. That is a conflict, after which the admission decides again. */
+static relmq_code check_no_new_steps(admission *a, relmq__error *err)
+{
+	bool found = false;
+	relmq_code code = look_for_steps(a, &found, err);
+	if (code != RELMQ_OK || !found)
+		return code;
+
+	a->db->class = RELMQ__DB_RETRY_TX;
+	return relmq__fail(err, RELMQ_EDB, RELMQ_F_RETRY, "a command has committed a step while its undo was admitted");
 }
 
 /* Decides on an undo by what the inbox knows of its command. `so_far` is RUN or FINISH, by the undo's own row. */
@@ -151,7 +188,8 @@ static decision decide_by_command(const admission *a, const candidate *c, decisi
 		    "the command is too old for inbox_retention, and may or may not have been done:"
 		    " run relmq saga skip, then undo any effect by hand");
 
-	return may_leave_effects(a->participant->queue->handler) ? RUN : FINISH;
+	/* Only an external handler can have left an effect that the database does not show. */
+	return relmq__handler_kind_is_external(a->commands->handler.kind) ? RUN : FINISH;
 }
 
 /* Only an undo that is DONE already is answered again. If a copy finishes after this check, that copy sends the
@@ -238,6 +276,8 @@ static relmq_code commit(admission *a, size_t answered, relmq__error *err)
 	relmq_code code = relmq__db_begin(a->db, err);
 	if (code == RELMQ_OK)
 		code = relmq__preempt_write(a->db, a->sql, a->ids, a->id_count, err);
+	if (code == RELMQ_OK)
+		code = check_no_new_steps(a, err);
 	if (code == RELMQ_OK) {
 		RELMQ_FAIL_POINT("participant.claiming");
 		relmq__participant_add_answers(&multi, a->sql, a->answered, answered);
@@ -255,7 +295,10 @@ static relmq_code decide_and_commit(admission *a, relmq__error *err)
 	relmq_code code;
 
 	do {
+		bool has_steps = false;
 		code = a->id_count > 0 ? relmq__preempt_read(a->db, a->sql, a->ids, a->id_count, err) : RELMQ_OK;
+		if (code == RELMQ_OK)
+			code = look_for_steps(a, &has_steps, err);
 		if (code == RELMQ_OK)
 			code = commit(a, decide_all(a), err);
 	} while (relmq__db_again(a->db, code, &tries, TRIES) && !relmq__db_met_lock(err));
@@ -337,6 +380,7 @@ relmq_code relmq__participant_admit(const relmq__participant *p, relmq__db *db, 
 		return RELMQ_OK;
 
 	admission a = { .participant = p, .db = db, .sql = sql, .count = *n };
+	a.commands = queue_of_commands(&a);
 	a.all = calloc(*n, sizeof(*a.all));
 	a.ids = calloc(2 * *n, sizeof(relmq__preemption *));
 	a.answered = calloc(*n, sizeof(relmq_delivery *));

@@ -39,8 +39,9 @@ typedef struct step {
 	relmq_step_fn fn;
 	void *arg;
 	relmq__step_faults *faults;
-	relmq__steps *steps; /* NULL outside a handler */
-	uint64_t key_hash;   /* of the message's business key; 0: none */
+	relmq__steps *steps;  /* NULL outside a handler */
+	uint64_t key_hash;    /* of the message's business key; 0: none */
+	amqp_bytes_t command; /* the id of a saga's command, if that is not the entity; else empty */
 } step;
 
 static relmq_code check(const step *s, relmq__error *err)
@@ -295,6 +296,17 @@ static relmq_code call(relmq__db *db, const step *s, relmq__error *err)
 	return code == RELMQ_OK ? restored : code;
 }
 
+/* The undo of a saga's command finds the command's steps by its id (admission/participant.c). So a step of another
+ * entity commits a second row. */
+static relmq_code mark_command(relmq__db *db, relmq__buf *sql, const step *s, relmq__error *err)
+{
+	bool is_new = false;
+	step mark = *s;
+	mark.entity = s->command;
+	mark.name = "(a step of another entity)";
+	return insert_row(db, sql, &mark, &is_new, err);
+}
+
 /* Runs the step in the transaction that was just begun, and ends that transaction. */
 static relmq_code run(relmq__db *db, relmq__buf *sql, const step *s, relmq__error *err)
 {
@@ -313,6 +325,8 @@ static relmq_code run(relmq__db *db, relmq__buf *sql, const step *s, relmq__erro
 	code = call(db, s, err);
 	if (code == RELMQ_OK)
 		code = mark_done(db, sql, s, &running, &ours, err);
+	if (code == RELMQ_OK && ours && s->command.len > 0)
+		code = mark_command(db, sql, s, err);
 	if (code != RELMQ_OK || !ours)
 		return abandon(db, sql, s, &running, code);
 
@@ -421,8 +435,13 @@ relmq_verdict relmq_step(relmq_delivery *d, const char *entity, const char *name
 	relmq__error err = {};
 	assert(s != NULL); /* the worker sets d->txn.steps while a handler runs */
 
-	const step what = { d->consumer, entity != NULL ? amqp_cstring_bytes(entity) : relmq__delivery_id_bytes(d),
-		name, fn, arg, &s->faults, s, d->inbox.key_hash };
+	step what = { d->consumer, relmq__delivery_id_bytes(d), name, fn, arg, &s->faults, s,
+		.key_hash = d->inbox.key_hash };
+	if (entity != NULL && d->saga.role == RELMQ__ROLE_COMMAND)
+		what.command = what.entity;
+	if (entity != NULL)
+		what.entity = amqp_cstring_bytes(entity);
+
 	if (s->lost.code != RELMQ_OK) /* the handler ignored a step that the database broke off, and will run again */
 		return RELMQ_RETRY;
 
@@ -491,6 +510,6 @@ relmq_code relmq_step_on(MYSQL *mysql, const char *consumer, const char *entity,
 {
 	relmq__error failure = {};
 	const step what = { consumer, entity != NULL ? amqp_cstring_bytes(entity) : amqp_empty_bytes, name, fn, arg,
-		&(relmq__step_faults){ 0 }, NULL, 0 };
+		.faults = &(relmq__step_faults){ 0 } };
 	return relmq__error_return(take_on(mysql, &what, &failure), &failure, err);
 }

@@ -16,11 +16,13 @@
  *   exit             write the row, end the process with status 9
  *   commit           write the row and commit, which no handler may
  *   ddl              a DROP TABLE that fails, and commits all the same
+ *   step, step:ENTITY  commit an empty step, then reject
  *   kill             end the session it was given
  *   pause            pause the queue for 100 ms while the table `late` is missing, then done
  *   error            a statement that fails for its data, then retry with its text
  * Anything else: write the row, done. */
 #include <relmq/plugin.h>
+#include <relmq/step.h>
 
 #include <mysql.h>
 #include <stdio.h>
@@ -95,6 +97,13 @@ static relmq_verdict fail(relmq_delivery *d, MYSQL *tx)
 	return RELMQ_RETRY;
 }
 
+static relmq_verdict empty_step(MYSQL *tx, void *arg)
+{
+	(void) tx;
+	(void) arg;
+	return RELMQ_DONE;
+}
+
 static relmq_verdict obey(const char *order, relmq_delivery *d, MYSQL *tx)
 {
 	relmq_verdict no_verdict = (relmq_verdict) 0;
@@ -110,6 +119,10 @@ static relmq_verdict obey(const char *order, relmq_delivery *d, MYSQL *tx)
 		return mysql_query(tx, "COMMIT") != 0 ? fail(d, tx) : RELMQ_DONE;
 	if (strcmp(order, "ddl") == 0)
 		return mysql_query(tx, "DROP TABLE no_such_table") != 0 ? fail(d, tx) : RELMQ_DONE;
+	if (strcmp(order, "step") == 0 || strncmp(order, "step:", 5) == 0) {
+		relmq_verdict verdict = relmq_step(d, order[4] == ':' ? order + 5 : NULL, "first", empty_step, NULL);
+		return verdict == RELMQ_DONE ? RELMQ_REJECT : verdict;
+	}
 	if (strcmp(order, "kill") == 0)
 		return mysql_query(tx, "KILL CONNECTION_ID()") != 0 ? fail(d, tx) : RELMQ_DONE;
 	if (strcmp(order, "error") == 0)

@@ -63,7 +63,7 @@ static void only_the_last_attempt_is_answered(kind k, setup s)
 	command("second", (how){ .verdict = "until:2" });
 	command("rejected", (how){ .verdict = "reject" });
 	command("old", (how){ .command_days = 31 });
-	undo("stuck", (how){ .verdict = "retry" });
+	undo("stuck", (how){ .verdict = "retry", .done = true });
 	commands_are_through();
 	answers_are("never", "failed");
 	answers_are("second", "done");

@@ -59,7 +59,7 @@ Test(crash, giving_up_answers_before_the_ack_and_before_parking, QUICK)
 	start(NULL);
 	answers_are("a", "failed failed");
 	consumer_stop(&participant);
-	undo("b", (how){ .verdict = "reject" });
+	undo("b", (how){ .verdict = "reject", .done = true });
 	die_at("participant.gave_up");
 	cr_assert_eq(env_ready(&e, undo_parked), 0);
 	start(NULL);

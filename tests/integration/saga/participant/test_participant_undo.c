@@ -39,12 +39,12 @@ static void undo_comes_first(kind k)
 	begin(k);
 	undo("a", (how){ 0 });
 	answers_are("a", "undone");
-	runs_are("a", 0, k != SQL);
+	runs_are("a", 0, k == EXEC);
 	command("a", (how){ 0 });
 	undo("a", (how){ 0 });
 	commands_are_through();
 	answers_are("a", "undone undone");
-	runs_are("a", 0, k != SQL);
+	runs_are("a", 0, k == EXEC);
 }
 
 SQL_AND_EXEC(undo, undo_without_do_and_before_do)
@@ -52,9 +52,31 @@ SQL_AND_EXEC(undo, undo_without_do_and_before_do)
 	undo_comes_first(k);
 }
 
-Test(undo, plugin_is_called_also_without_do, QUICK)
+Test(undo, plugin_is_not_called_without_do, QUICK)
 {
 	undo_comes_first(OTHER);
+}
+
+Test(undo, plugin_undoes_a_failed_command_only_if_that_has_committed_something)
+{
+	static const struct {
+		const char *saga, *verdict;
+		int commands, undos;
+	} cases[] = {
+		{ "refused", "reject", 0, 0 },
+		{ "retried", "retry", 0, 0 },
+		{ "own-step", "step", 0, 1 },
+		{ "other-entity", "step:order 7", 0, 1 },
+	};
+
+	begin(OTHER);
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		command(cases[i].saga, (how){ .verdict = cases[i].verdict });
+		answers_are(cases[i].saga, "failed");
+		undo(cases[i].saga, (how){ 0 });
+		answers_are(cases[i].saga, "failed undone");
+		runs_are(cases[i].saga, cases[i].commands, cases[i].undos);
+	}
 }
 
 SQL_AND_EXEC(undo, refused_and_then_done_by_a_second_delivery)
