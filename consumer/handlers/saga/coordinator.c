@@ -124,12 +124,15 @@ static relmq_verdict apply(const coordinator *c, relmq__saga *s, relmq_delivery 
 
 	if (event == RELMQ__SAGA_ON_START && s->state == RELMQ__SAGA_NEW)
 		relmq__saga_begin(s, c->kind, d);
+	if (event == RELMQ__SAGA_ON_START && s->input.reason[0] != '\0' && !s->failed) {
+		relmq_delivery_reason(d, "%s", s->input.reason);
+		return RELMQ_REJECT;
+	}
+
 	bool was_done = s->state == RELMQ__SAGA_DONE;
 	bool awaited = apply_traced(s, &d->traced.step);
 
 	relmq__context_log(d->msg, d->queue);
-	if (event == RELMQ__SAGA_ON_START && s->input.reason[0] != '\0')
-		LOG_WARN("saga", "%s %s: %s", s->name, s->id, s->input.reason);
 	if (awaited && (was_done || s->state == RELMQ__SAGA_STUCK)) {
 		const char *why = relmq__saga_text(s->progress, was_done ? "cause" : "stuck");
 		LOG_WARN("saga", "%s %s %s: %.*s; see relmq saga show", s->name, s->id,

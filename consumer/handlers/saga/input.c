@@ -112,13 +112,15 @@ static json_t *to_json(relmq__saga *s, amqp_table_entry_t *h)
 	return object;
 }
 
-static void note_left_out(relmq__saga *s, amqp_bytes_t name)
+static void note_unfit(relmq__saga *s, amqp_bytes_t name)
 {
 	char *reason = s->input.reason;
 	size_t len = strlen(reason);
 	(void) snprintf(reason + len, sizeof(s->input.reason) - len, "%s%.*s",
-	    len == 0 ? "these headers are too large or hold a NUL, and are not handed on: " : ", ", (int) name.len,
-	    name.len > 0 ? (const char *) name.bytes : "");
+	    len == 0
+	        ? "a saga cannot hand on these headers, which exceed 8 KiB together, hold a NUL or nest too deeply: "
+	        : ", ",
+	    (int) name.len, name.len > 0 ? (const char *) name.bytes : "");
 	relmq__utf8_sanitize(reason, strlen(reason));
 }
 
@@ -128,7 +130,7 @@ static void keep_other(relmq__saga *s, json_t *kept, amqp_table_entry_t *h, size
 	size_t bytes = object != NULL ? size_of(object, 0) : SIZE_MAX;
 
 	if (bytes > *room)
-		note_left_out(s, h->key);
+		note_unfit(s, h->key);
 	else if (json_object_update(kept, object) == 0)
 		*room -= bytes;
 	else

@@ -147,11 +147,20 @@ class WayOut(Shop):
     def test_every_kind_of_header_is_handed_on(self):
         own = TENANT | {"empty": "", "test": True, "none": None, "rate": 0.1, "big": -2**63, "x-b3-traceid": "Ж'\"\\",
                         "roles": ["a", 1], "user": {"id": 1.5}}
-        deep = json.loads("[" * 20 + "]" * 20)
         self.consumer(config(step("nobody"), done="nobody"))
-        self.reach("nobody", own | {"CC": [], "x-delay": 1, "x-relmq-attempt": 1, "x-trace": "t" * 9000, "deep": deep})
+        self.reach("nobody", own | {"CC": [], "x-delay": 1, "x-relmq-attempt": 1})
         self.operate("undo")
         self.answer("nobody", "undone")
         self.until_released()
         self.assertEqual(self.headers(), [own] * 4)
-        self.assertRegex(self.operate("show"), "are not handed on: (x-trace, deep|deep, x-trace)")
+
+    def test_a_start_whose_header_cannot_be_handed_on_is_parked(self):
+        self.consumer(config(step("nobody"), done="nobody"))
+        for name, value in ("x-trace", "t" * 9000), ("deep", json.loads("[" * 20 + "]" * 20)), ("nul", "a\0b"):
+            manage("POST", f"exchanges/{self.name}/amq.default/publish", {
+                "routing_key": "order.saga", "payload": "{}", "payload_encoding": "string",
+                "properties": {"message_id": self.saga, "headers": TENANT | {name: value}}})
+            parked, = self.until(lambda: manage("POST", f"queues/{self.name}/order.saga.parked/get",
+                                                {"count": 1, "ackmode": "ack_requeue_false", "encoding": "auto"}))
+            self.assertRegex(parked["properties"]["headers"]["x-relmq-reason"], f"cannot hand on .*: {name}$")
+        self.assertEqual(self.number("SELECT COUNT(*) FROM message_saga WHERE id = %s", self.saga), 0)
