@@ -9,7 +9,7 @@
 
 enum { SPELLINGS = 64 };
 
-void relmq__key_pair_free(relmq__key_pair *pair)
+static void free_pair(relmq__key_pair *pair)
 {
 	relmq__buf_wipe(&pair->chain);
 	relmq__buf_wipe(&pair->key);
@@ -18,14 +18,12 @@ void relmq__key_pair_free(relmq__key_pair *pair)
 
 void relmq__tls_files_free(relmq__tls_files *t)
 {
-	relmq__key_pair_free(&t->pair);
-	relmq__key_pair_free(&t->former);
+	free_pair(&t->pair);
 }
 
 bool relmq__tls_files_copy(relmq__tls_files *to, const relmq__tls_files *from)
 {
 	*to = *from;
-	to->former = (relmq__key_pair){ 0 };
 	to->pair.chain = to->pair.key = (relmq__buf){ 0 };
 
 	if (from->pair.chain.len == 0)
@@ -46,16 +44,18 @@ static void read_pair(relmq__tls_files *t)
 	t->read_again_s = due_s > time(NULL) && !t->pair.is_invalid ? due_s : 0;
 	t->is_damaged = read.validity.until_s == 0;
 	if (t->is_damaged || t->read_again_s != 0) {
-		relmq__key_pair_free(&read);
+		free_pair(&read);
 		return;
 	}
 
-	if (t->former.chain.len == 0)
-		t->former = t->pair;
-	else
-		relmq__key_pair_free(&t->pair);
+	free_pair(&t->pair);
 	t->pair = read;
 	t->version++;
+}
+
+bool relmq__tls_files_lack_pair(const relmq__tls_files *t)
+{
+	return t->pair.chain.len > 0 && (t->cert_file.is_gone || t->key_file.is_gone || t->is_damaged);
 }
 
 void relmq__tls_files_update(relmq__tls_files *t)
@@ -65,11 +65,7 @@ void relmq__tls_files_update(relmq__tls_files *t)
 	if (new_key || new_certificate || (t->read_again_s != 0 && time(NULL) >= t->read_again_s))
 		read_pair(t);
 	if (t->pair.chain.len > 0)
-		relmq__file_note_use(
-		    t->settings->cert_file, t->cert_file.is_gone || t->key_file.is_gone || t->is_damaged);
-
-	if (relmq__is_invalid(t->former.validity, 0))
-		relmq__key_pair_free(&t->former);
+		relmq__file_note_use(t->settings->cert_file, relmq__tls_files_lack_pair(t));
 
 	/* A server judges the dates only in a full handshake. A further line end makes libcurl begin one. */
 	if (t->pair.is_invalid != relmq__is_invalid(t->pair.validity, 0)) {
@@ -110,13 +106,12 @@ static bool apply_certificate(const relmq__key_pair *pair, CURL *easy)
 #endif
 }
 
-void relmq__tls_files_apply(const relmq__tls_files *t, const relmq__key_pair *pair, CURL *easy, unsigned *applied)
+void relmq__tls_files_apply(const relmq__tls_files *t, CURL *easy, unsigned *applied)
 {
-	unsigned wanted = 2 * t->version + (pair == &t->former);
-	if (*applied == wanted)
+	if (*applied == t->version)
 		return;
 	if (t->ca_version > 0)
 		apply_authorities(t, easy);
-	if (pair->chain.len == 0 || apply_certificate(pair, easy))
-		*applied = wanted;
+	if (t->pair.chain.len == 0 || apply_certificate(&t->pair, easy))
+		*applied = t->version;
 }

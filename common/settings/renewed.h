@@ -1,8 +1,9 @@
 /* settings/renewed.h - files with a password, token, key or certificate, which are rewritten while a program runs.
  *
  * One rule holds for all of them: the next connection or call uses the new content. A file that is missing, empty or
- * wrong may be half written, so its former content stays in use, as a fallback. Only a regular file is read again: at a
- * pipe, a second reader would wait for ever. Loaded settings never change. */
+ * wrong may be half written, so its former content stays in use, as a fallback. But a handler's calls wait for the
+ * file, because they could reach the wrong account. Only a regular file is read again: at a pipe, a second reader would
+ * wait for ever. Loaded settings never change. */
 #ifndef RELMQ_SETTINGS_RENEWED_H
 #define RELMQ_SETTINGS_RENEWED_H
 
@@ -23,8 +24,8 @@ bool relmq__file_changed(relmq__file_version *v, const char *path);
 
 /** Call at each use of a file's content. Notes the fallback to the former content, or ends it. */
 void relmq__file_note_use(const char *path, bool is_unusable);
-/** Whether the former content has been in use for a minute. That ends it where it could do harm: in
- *  a handler's calls, which could reach the wrong account, and in the logins that `relmq serve` accepts. */
+/** Whether the former content has been in use for a minute. That ends it for the logins that
+ *  `relmq serve` accepts. */
 bool relmq__file_is_overdue(const char *path);
 
 /** Returns the path of a secret: `file`, or that of a `credential` that is not NULL, which is written into `joined`. */

@@ -112,7 +112,7 @@ static CURLcode post(void)
 	x.retry_after_ms = 0;
 
 	relmq__tls_files_update(&x.tls);
-	relmq__tls_files_apply(&x.tls, &x.tls.pair, x.easy, &x.tls_applied);
+	relmq__tls_files_apply(&x.tls, x.easy, &x.tls_applied);
 
 	if (x.request.failed || !RELMQ__HTTP_SET(x.easy, POSTFIELDSIZE_LARGE, (curl_off_t) x.request.len) ||
 	    !RELMQ__HTTP_SET(x.easy, POSTFIELDS, x.request.data) || curl_multi_add_handle(x.multi, x.easy) != CURLM_OK)

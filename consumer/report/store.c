@@ -35,7 +35,7 @@ static void get_dated(void *arg, size_t index, relmq__report *out)
 	const relmq__reporter *r = arg;
 	int64_t *const times[] = { &out->unacked.at_ms, &out->overtaken.at_ms, &out->failure.at_ms,
 		&out->uncertain.at_ms, &out->database_fault.at_ms, &out->ended.at_ms, &out->id_from_unused.at_ms,
-		&out->once_per_unused.at_ms, &out->former_credentials.at_ms };
+		&out->once_per_unused.at_ms };
 
 	memcpy(out, &r->queues[index].report, sizeof(*out));
 	out->started_at_ms += r->ahead_ms;

@@ -22,7 +22,7 @@ typedef struct queue_tally {
 	relmq__report_failure failure, uncertain,
 	    database_fault; /* these and all later members are under queues_lock */
 	relmq__report_incident ended, repeats[RELMQ__REPORT_REPEATS];
-	relmq__report_incident id_from_unused, once_per_unused, former_credentials;
+	relmq__report_incident id_from_unused, once_per_unused;
 	relmq__report_success successes[RELMQ__REPORT_SUCCESSES]; /* a ring; its texts may be any bytes */
 	size_t next_success;
 	relmq__pauses pauses;
@@ -365,11 +365,6 @@ void relmq__tally_database_fault(relmq__tally *t, const relmq_delivery *d)
 	note_reason(t, &t->queues[d->queue_index].database_fault, d, d->reason);
 }
 
-void relmq__tally_former_credentials(relmq__tally *t, const relmq_delivery *d)
-{
-	note_incident(t, &t->queues[d->queue_index].former_credentials, d);
-}
-
 void relmq__tally_failure_over(relmq__tally *t, size_t queue)
 {
 	(void) pthread_mutex_lock(&t->queues_lock);
@@ -524,7 +519,6 @@ void relmq__tally_read(relmq__tally *t, size_t queue, relmq__report *out)
 		q->database_fault = (relmq__report_failure){ 0 };
 	out->database_fault = q->database_fault;
 	out->ended = q->ended;
-	out->former_credentials = q->former_credentials;
 	out->id_from_unused = q->id_from_unused;
 	out->once_per_unused = q->once_per_unused;
 	memcpy(out->repeats, q->repeats, sizeof(out->repeats));

@@ -47,8 +47,6 @@ void relmq__tally_pause(relmq__tally *t, size_t queue, int64_t until_ms, const c
 void relmq__tally_failure(relmq__tally *t, size_t queue, int64_t probed_ms, bool refused, const char *reason);
 /** Notes that the database has refused the statement of the delivery's handler, through no fault of the message. */
 void relmq__tally_database_fault(relmq__tally *t, const relmq_delivery *d);
-/** The service has refused the new credentials for this message, and has accepted the former ones. */
-void relmq__tally_former_credentials(relmq__tally *t, const relmq_delivery *d);
 /** Ends what relmq__tally_failure() has noted: the service works, and the message was at fault. */
 void relmq__tally_failure_over(relmq__tally *t, size_t queue);
 /** Notes that no message waits, so no probe will come. Another process may have done the failed ones. */

@@ -157,22 +157,6 @@ void relmq__find_effect_uncertain(relmq__evaluation *e)
 	    last->msg_id, last->reason);
 }
 
-void relmq__find_former_credentials(relmq__evaluation *e)
-{
-	if (!relmq__evaluation_knows(e, &e->snapshot->reports) || e->queue->report == NULL)
-		return;
-
-	const relmq__report_incident *last = &e->queue->report->sum.former_credentials;
-	if (last->at_ms == 0 || e->snapshot->clock_us / 1000 - last->at_ms >= RELMQ__FORMER_CREDENTIALS_MS)
-		return;
-
-	relmq__evaluation_trace(e, last->msg_id, strlen(last->msg_id));
-	relmq__evaluation_yes(e, 0,
-	    "%s ago, message %s was sent with the former headers_file or client certificate; those serve for a minute,"
-	    " and then the messages wait",
-	    relmq__evaluation_ago(e, last->at_ms).text, last->msg_id);
-}
-
 /* A service may ask for a pause in its normal work, so only a long pause counts. A refusal counts at once: it lasts
  * until somebody acts. */
 void relmq__find_queue_paused(relmq__evaluation *e)

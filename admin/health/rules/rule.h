@@ -134,7 +134,6 @@ relmq__rule_fn relmq__find_partition_no_consumer, relmq__find_partition_full, re
 /** The live report about e->queue after `p`, which is NULL at first. NULL after the last. */
 const relmq__process_report *relmq__next_consumer(const relmq__evaluation *e, const relmq__process_report *p);
 relmq__rule_fn relmq__find_connections_lacking, relmq__find_effect_uncertain, relmq__find_statement_fails;
-relmq__rule_fn relmq__find_former_credentials;
 relmq__rule_fn relmq__find_sessions_lacking, relmq__find_transaction_ended, relmq__find_queue_paused,
     relmq__find_message_stuck, relmq__find_retrying, relmq__find_queue_growing, relmq__find_latency;
 /* failing.c: for how long the calls of a queue have failed, whose report names a pause. */

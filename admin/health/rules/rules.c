@@ -111,8 +111,6 @@ const relmq__rule relmq__rules[] = {
 	    "The handler of @ ends its transaction, which can double or lose effects", "relmq trace", { NULL } },
 	{ "effect-uncertain", RELMQ__OF_QUEUE, relmq__find_effect_uncertain, MOVES,
 	    "A message of @ may have had a wrong or partial effect", "relmq trace", { NULL } },
-	{ "former-credentials", RELMQ__OF_QUEUE, relmq__find_former_credentials, MOVES,
-	    "The service of @ refuses its new credentials", "relmq trace", { NULL } },
 	{ "keys-held", RELMQ__OF_QUEUE, relmq__find_keys_held, MOVES, "A key of @ is held too long",
 	    RELMQ__LIST_WAITING, { QUEUE_CAUSES } },
 	{ "stranded", RELMQ__OF_ANY_QUEUE, relmq__find_stranded, STANDS_STILL, "Messages of @ are stranded",

@@ -67,7 +67,7 @@ static bool write_remedy(relmq__buf *out, const relmq__finding *problem, const r
 static bool is_about_waiting(const relmq__finding *problem, const relmq__snapshot *s)
 {
 	static const char *const always[] = { "keys-held", "queue-paused", "retrying", "statement-fails",
-		"message-stuck", "former-credentials" };
+		"message-stuck" };
 	static const char *const without_broker[] = { "no-consumer", "queue-growing", "standstill", "latency" };
 
 	for (size_t i = 0; i < sizeof(always) / sizeof(always[0]); i++)

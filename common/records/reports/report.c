@@ -74,8 +74,6 @@ void relmq__report_add_lasting(relmq__report *sum, const relmq__report *r)
 		sum->database_fault = r->database_fault;
 	if (r->ended.at_ms > sum->ended.at_ms)
 		sum->ended = r->ended;
-	if (r->former_credentials.at_ms > sum->former_credentials.at_ms)
-		sum->former_credentials = r->former_credentials;
 	if (r->id_from_unused.at_ms > sum->id_from_unused.at_ms)
 		sum->id_from_unused = r->id_from_unused;
 	if (r->once_per_unused.at_ms > sum->once_per_unused.at_ms)
@@ -235,7 +233,6 @@ char *relmq__report_to_json(const relmq__report *r)
 	    json_object_set_new(all, "database_fault", failure_json(&r->database_fault)) == 0 &&
 	    json_object_set_new(all, "bindings", bindings_json(r)) == 0 &&
 	    (!r->heeds_pauses || json_object_set_new(all, "heeds_pauses", json_true()) == 0) &&
-	    json_object_set_new(all, "former_credentials", incident_json(&r->former_credentials)) == 0 &&
 	    json_object_set_new(all, "id_from_unused", incident_json(&r->id_from_unused)) == 0 &&
 	    json_object_set_new(all, "once_per_unused", incident_json(&r->once_per_unused)) == 0 &&
 	    json_object_set_new(all, "successes", successes_json(r)) == 0 &&
@@ -408,7 +405,6 @@ bool relmq__report_from_json(relmq__report *r, const char *text)
 		read_set(unacked, "partitions_in_order"), number(unacked, "changes"),
 		json_is_true(json_object_get(unacked, "idle")) };
 
-	read_incident(&r->former_credentials, json_object_get(all, "former_credentials"));
 	read_incident(&r->id_from_unused, json_object_get(all, "id_from_unused"));
 	read_incident(&r->once_per_unused, json_object_get(all, "once_per_unused"));
 	read_incident(&r->overtaken, json_object_get(all, "overtaken"));

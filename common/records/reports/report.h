@@ -50,9 +50,6 @@ typedef struct relmq__report_success { /* a message that is done, with what the 
 /* A message that waits for a missing table runs at least every 30 s. So a report's database_fault that is older than
  * this has been mended. */
 enum { RELMQ__DATABASE_FAULT_MS = 90000 };
-/* How long an `http` handler uses its former credentials, while its service refuses the new ones. */
-enum { RELMQ__FORMER_CREDENTIALS_MS = 60000 };
-
 /* What the log and `relmq status` say of the incidents id_from_unused and once_per_unused. Each takes the id. */
 #define RELMQ__ID_FROM_UNUSED                                                                                     \
 	"id_from is not used for message %s, which has an id of its own, so a repeat under a new id takes effect" \
@@ -154,7 +151,6 @@ typedef struct relmq__report {
 	relmq__report_incident once_per_unused; /* its first command or undo of a saga, if the queue has once_per */
 	relmq__report_failure uncertain; /* the last message that is done, but may have had a wrong or partial effect */
 	relmq__report_failure database_fault; /* the last message whose statement failed through no fault of its own */
-	relmq__report_incident former_credentials; /* the last call that was sent again with the former headers_file */
 	relmq__report_sessions sessions;
 	relmq__report_bottleneck bottleneck;
 	int64_t batch_gain_percent; /* how much faster batches would make a queue that is behind without them; or 0 */

@@ -63,7 +63,7 @@ static void begin(relmq__http_answer *a, const char *line)
 {
 	const char *space = strchr(line, ' ');
 	a->status = space != NULL ? (int) strtol(space, NULL, 10) : 0;
-	a->typed = a->json = false;
+	a->typed = a->json = a->html = false;
 	a->delimited = strncmp(line, "HTTP/1", strlen("HTTP/1")) != 0;
 	a->retry_after_ms = 0;
 	a->members = unread;
@@ -75,6 +75,7 @@ static void take_header(relmq__http_answer *a, const char *name, const char *val
 	if (strcasecmp(name, "Content-Type") == 0) {
 		a->typed = true;
 		a->json = a->json || is_json(value);
+		a->html = strncasecmp(value, "text/html", strlen("text/html")) == 0;
 	} else if (strcasecmp(name, "Content-Encoding") == 0) {
 		size_t len = strlen(a->encoding);
 		(void) snprintf(a->encoding + len, sizeof(a->encoding) - len, "%s,", value);

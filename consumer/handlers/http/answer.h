@@ -19,6 +19,7 @@ enum { RELMQ__HTTP_LOCATION_SIZE = 256 };
 typedef struct relmq__http_answer {
 	int status;             /* 0: no status received */
 	bool typed, json;       /* a Content-Type has come; that type is JSON */
+	bool html;              /* that type is text/html */
 	bool in_body;           /* the headers are over */
 	bool delimited;         /* the body has a length or chunks, so a cut-off one can be told */
 	char encoding[64];      /* the values of Content-Encoding, each with a comma after it */

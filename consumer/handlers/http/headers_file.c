@@ -109,7 +109,7 @@ static void read_again(relmq__headers_file *f)
 	relmq_code code = relmq__http_headers_read(&lines, f->path, &err);
 	f->is_damaged = code != RELMQ_OK || lines == NULL;
 	if (code != RELMQ_OK)
-		LOG_WARN("http", "headers_file: %s; its former lines stay in use", err.text);
+		LOG_WARN("http", "headers_file: %s; the calls wait until it is corrected", err.text);
 	if (code == RELMQ_ENOMEM || (code != RELMQ_OK && err.origin == RELMQ_FROM_OS))
 		f->file = (relmq__file_version){ 0 }; /* the next look tries again */
 
@@ -119,12 +119,14 @@ static void read_again(relmq__headers_file *f)
 	}
 
 	LOG_INFO("http", "using the new content of %s", f->path);
-	if (f->former == NULL)
-		f->former = f->lines;
-	else
-		relmq__http_headers_wipe(f->lines);
+	relmq__http_headers_wipe(f->lines);
 	f->lines = lines;
 	f->version++;
+}
+
+bool relmq__headers_file_is_unusable(const relmq__headers_file *f)
+{
+	return f->lines != NULL && (f->file.is_gone || f->is_damaged);
 }
 
 void relmq__headers_file_update(relmq__headers_file *f)
@@ -132,17 +134,10 @@ void relmq__headers_file_update(relmq__headers_file *f)
 	if (relmq__file_changed(&f->file, f->path))
 		read_again(f);
 	if (f->lines != NULL)
-		relmq__file_note_use(f->path, f->file.is_gone || f->is_damaged);
-}
-
-void relmq__headers_file_forget_former(relmq__headers_file *f)
-{
-	relmq__http_headers_wipe(f->former);
-	f->former = NULL;
+		relmq__file_note_use(f->path, relmq__headers_file_is_unusable(f));
 }
 
 void relmq__headers_file_free(relmq__headers_file *f)
 {
-	relmq__http_headers_wipe(f->former);
 	relmq__http_headers_wipe(f->lines);
 }

@@ -17,16 +17,16 @@ typedef struct relmq__headers_file { /* as one worker knows it */
 	const char *path;
 	relmq__file_version file;
 	struct curl_slist *lines;
-	struct curl_slist *former; /* the last lines that have worked, until `lines` have worked too; or NULL */
-	bool is_damaged;           /* the file's content is not `lines`, because it is wrong or has no header */
-	unsigned version;          /* how often `lines` has changed */
+	bool is_damaged;  /* the file's content is not `lines`, because it is wrong or has no header */
+	unsigned version; /* how often `lines` has changed */
 } relmq__headers_file;
 
 /** Begins with a copy of the lines that were read at the start. False: out of memory; free `f` all the same. */
 bool relmq__headers_file_init(relmq__headers_file *f, const char *path, const struct curl_slist *lines);
 /** Looks at the file, which mostly costs a stat(). */
 void relmq__headers_file_update(relmq__headers_file *f);
-void relmq__headers_file_forget_former(relmq__headers_file *f);
+/** Whether the file has had headers, and is now missing, empty or wrong. */
+bool relmq__headers_file_is_unusable(const relmq__headers_file *f);
 void relmq__headers_file_free(relmq__headers_file *f);
 
 #endif

@@ -32,7 +32,7 @@ typedef struct http_handler {
 	struct curl_slist *headers;    /* the lines of headers_file at the start */
 	relmq__tls_files tls_files;    /* at the start */
 	_Atomic int64_t ignored_end_s; /* see relmq__http_site */
-	relmq__http_renewal renewal;
+	_Atomic uint64_t proven;       /* likewise */
 	char server[RELMQ__HTTP_SERVER_SIZE];
 } http_handler;
 
@@ -131,7 +131,7 @@ static void note_large_headers(const relmq__http_request *r, CURLcode result)
 static relmq__call_end classify_end(const http_worker *w, const relmq__http_request *r, CURLcode result)
 {
 	int status = r->answer.status;
-	if (relmq__http_blame_certificate(r, result) || relmq__http_blame_new_credentials(r))
+	if (relmq__http_blame_certificate(r, result))
 		return RELMQ__CALL_DENIED;
 
 	if (!relmq__http_request_is_answered(r, result)) {
@@ -151,6 +151,8 @@ static relmq__call_end classify_end(const http_worker *w, const relmq__http_requ
 	}
 	if (status == UNAUTHORIZED || status == FORBIDDEN)
 		return status == FORBIDDEN ? RELMQ__CALL_FORBIDDEN : RELMQ__CALL_UNAUTHORIZED;
+	if (relmq__http_doubt_rejection(r))
+		return RELMQ__CALL_FORBIDDEN;
 	if (status == NOT_FOUND) /* a gateway also answers 404 while it has no route to the service */
 		return RELMQ__CALL_REFUSED;
 	return status == PROXY_UNAUTHORIZED ? RELMQ__CALL_DENIED : RELMQ__CALL_ANSWERED;
@@ -180,7 +182,7 @@ static void on_done(void *arg, void *request, CURLcode result)
 
 	bool renewed = false;
 	if (!stale)
-		renewed = relmq__http_choose_other_credentials(r);
+		renewed = relmq__http_has_newer_credentials(r);
 	if ((!stale && !renewed) || (r->sent && relmq__calls_never_repeat(w->site.calls))) {
 		end(w, r, result);
 		return;
@@ -234,7 +236,7 @@ static void begin(void *own, relmq_delivery *d)
 	d->call.with = r;
 	r->delivery = d;
 	r->fresh = d->worker.isolated || relmq__calls_never_repeat(c);
-	r->repeated = r->with_former = r->sent_before = r->tries_http2 = false;
+	r->repeated = r->sent_before = r->tries_http2 = false;
 
 	relmq__http_look_at_files(&w->site);
 	if (relmq__http_blame_files(r))
@@ -284,7 +286,7 @@ static relmq_code attach(relmq__handler *base, relmq__calls *calls, void **own, 
 	w->site = (relmq__http_site){ .calls = calls,
 		.tls = h->tls.enabled ? &h->tls : NULL,
 		.ignored_end_s = &h->ignored_end_s,
-		.renewal = &h->renewal };
+		.proven = &h->proven };
 
 	if (!relmq__http_pool_init(&w->site.pool, most) || !relmq__tls_files_copy(&w->site.tls_files, &h->tls_files) ||
 	    !relmq__headers_file_init(&w->site.headers, h->queue->handler.headers_file, h->headers)) {

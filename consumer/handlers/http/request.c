@@ -276,8 +276,7 @@ static bool build_headers(relmq__http_request *r)
 {
 	r->headers = curl_slist_append(NULL, "Expect:"); /* do not wait for "100 Continue" */
 
-	const struct curl_slist *own =
-	    r->with_former && r->site->headers.former != NULL ? r->site->headers.former : r->site->headers.lines;
+	const struct curl_slist *own = r->site->headers.lines;
 	bool ok = r->headers != NULL;
 	for (; ok && own != NULL; own = own->next)
 		ok = curl_slist_append(r->headers, own->data) != NULL;
@@ -297,10 +296,9 @@ static bool build_headers(relmq__http_request *r)
 static void set_certificate(relmq__http_request *r)
 {
 	const relmq__tls_files *files = &r->site->tls_files;
-	const relmq__key_pair *pair = r->with_former && files->former.chain.len > 0 ? &files->former : &files->pair;
-	relmq__tls_files_apply(files, pair, r->easy, &r->tls_applied);
-	r->certificate = pair->validity;
-	r->certificate_was_invalid = pair->is_invalid;
+	relmq__tls_files_apply(files, r->easy, &r->tls_applied);
+	r->certificate = files->pair.validity;
+	r->certificate_was_invalid = files->pair.is_invalid;
 }
 
 /* Without POSTFIELDS, libcurl asks on_read() for the body. */

@@ -10,12 +10,6 @@
 #include "http/client.h"
 #include "http/tls_files.h"
 
-typedef struct relmq__http_renewal {     /* what all workers know of a change of credentials; zero at first */
-	_Atomic uint64_t proven;         /* a hash of the newest credentials that have worked */
-	_Atomic int64_t former_until_ms; /* when the former credentials expire; 0: they are not in use */
-	atomic_int refusal;              /* the status that the new ones got where the former ones worked */
-} relmq__http_renewal;
-
 typedef struct relmq__http_site { /* what the requests of a worker share */
 	relmq__calls *calls;
 	const relmq__tls_settings *tls; /* NULL for http:// */
@@ -23,8 +17,9 @@ typedef struct relmq__http_site { /* what the requests of a worker share */
 	relmq__headers_file headers;
 	int64_t looked_ms;              /* at those files */
 	_Atomic int64_t *ignored_end_s; /* of all workers: the end of a certificate that the service has not minded */
-	relmq__http_renewal *renewal;
-	size_t connecting;              /* requests that run, and have sent nothing yet */
+	uint64_t credentials;           /* a hash of the headers and the client certificate; 0 before the first look */
+	_Atomic uint64_t *proven; /* of all workers: a hash of the credentials that have worked last, or the first */
+	size_t connecting;        /* requests that run, and have sent nothing yet */
 	bool speaks_http1, needs_http2; /* the HTTP version that the service's answers have shown */
 	bool emits;                     /* the service has sent `emit`, so a body behind a malformed header matters */
 	relmq__http_pool pool;
@@ -38,9 +33,7 @@ typedef struct relmq__http_request {
 	/* Set by http.c, before relmq__http_request_start(). */
 	relmq_delivery *delivery;
 	bool fresh;       /* the request needs a new connection */
-	bool repeated;    /* the request was repeated with other credentials */
-	int refusal;      /* the status that caused that repetition */
-	bool with_former; /* send the former credentials */
+	bool repeated;    /* the request was repeated with newer credentials */
 	bool sent_before; /* some bytes were sent on a connection that was lost */
 	bool tries_http2; /* offer HTTP/2, because the service has refused HTTP/1.1 */
 	/* Set anew by each relmq__http_request_start(). */
@@ -88,14 +81,12 @@ static inline unsigned relmq__http_files_version(const relmq__http_site *s)
 }
 /** Takes up what is new in headers_file and the TLS files. Call before a request. */
 void relmq__http_look_at_files(relmq__http_site *s);
-/** Call after that look. True: a file has been unusable for so long that the call must not be made. The delivery has
- *  that as its reason. */
+/** Call after that look. True: a file is unusable, so the call must not be made. The delivery has that as its reason. */
 bool relmq__http_blame_files(const relmq__http_request *r);
-/** Call for each request that ends. True: other credentials may get another answer, and the next start uses them. */
-bool relmq__http_choose_other_credentials(relmq__http_request *r);
-/** Call for each call that ends. True: the answer is the refusal that the former credentials had overcome until their
- *  time was over, so the message is not at fault. The delivery has that as its reason. */
-bool relmq__http_blame_new_credentials(const relmq__http_request *r);
+/** Call for each request that ends. True: the files have newer credentials, which may get another answer. */
+bool relmq__http_has_newer_credentials(const relmq__http_request *r);
+/** Call for each call that is answered. True: the status would reject the message, but may concern the credentials. */
+bool relmq__http_doubt_rejection(const relmq__http_request *r);
 /** Call for each call that ends. True: the client certificate is out of date, and the request has ended as gateways
  *  then end it. The delivery has that as its reason. */
 bool relmq__http_blame_certificate(const relmq__http_request *r, CURLcode result);

@@ -205,7 +205,7 @@ class Running(Case):
 
 
 class Files(Peers):
-    """An unusable file's former content ends after a while, where it could do harm."""
+    """An unusable file's former content is not kept where it could do harm."""
 
     SHORTLY = "file.former_ms=1"
 
@@ -214,15 +214,13 @@ class Files(Peers):
         url = self.peer(lambda request: self.seen.append(request.headers["X-Key"]) or (200, ""))
         self.save("headers", "X-Key: sandbox")
         self.configure(**sections)
-        self.launch({"kind": "http", "url": url, "headers_file": "headers"}, fail=self.SHORTLY)
+        self.launch({"kind": "http", "url": url, "headers_file": "headers"})
         self.write(1)
         self.all_are_done()
 
         spoil(self.folder / "headers")
-        self.write(1)
-        self.until(lambda: "unusable-file" in self.kinds())
-        self.seen.clear()
         self.write(5)
+        self.until(lambda: "unusable-file" in self.kinds())
 
     def kinds(self):
         """A program that starts now needs another configuration, because it would refuse the file."""
@@ -236,7 +234,7 @@ class Files(Peers):
         self.until(lambda: self.kinds() and "its former content is no longer used" in self.sentences)
         self.save("headers", "X-Key: live")
         self.all_are_done()
-        self.assertEqual(self.seen[-5:], ["live"] * 5)
+        self.assertEqual(self.seen, ["sandbox"] + ["live"] * 5)
         self.until(self.kinds, [])
 
     def test_calls_wait_for_a_mistyped_headers_file(self):

@@ -37,28 +37,30 @@ class Peers(Calling):
 
 
 class Renewed(Peers):
-    def test_the_former_key_serves_only_for_a_while_and_is_a_problem(self):
+    def waits_for_the_new_key(self, refusal):
         def answer(request):
             key = request.headers["X-Key"]
             if key in known:
                 known[key] += 1
-            return 200 if key in known else 401, ""
+            return 200 if key in known else refusal, ""
 
         known = {"sandbox": 0}
         self.save("headers", "X-Key: sandbox")
-        self.launch({"kind": "http", "url": self.peer(answer), "headers_file": "headers"}, fail="http.former_ms=1")
+        self.launch({"kind": "http", "url": self.peer(answer), "headers_file": "headers"})
         self.save("headers", "X-Key: live")
-        self.write(1)
-        self.all_are_done()
-        self.until(lambda: "former-credentials work" in self.call("relmq", "status"))
-
         self.write(20)
-        self.until(lambda: "the former ones are no longer used" in self.pause())
+        self.until(lambda: f"HTTP {refusal}" in self.pause() or known["sandbox"] > 0)
         known["live"] = 0
         self.all_are_done()
-        self.assertEqual(known, {"sandbox": 1, "live": 20})
+        self.assertEqual(known, {"sandbox": 0, "live": 20})
 
-    def test_a_bad_message_never_gets_the_former_key_once_the_new_one_has_worked(self):
+    def test_no_call_has_the_former_key_while_the_new_one_gets_401(self):
+        self.waits_for_the_new_key(401)
+
+    def test_no_call_has_the_former_key_while_the_new_one_gets_400(self):
+        self.waits_for_the_new_key(400)
+
+    def test_a_bad_message_is_parked_at_once_when_the_new_key_has_worked(self):
         def answer(request):
             keys.append(request.headers["X-Key"])
             return 400 if is_bad and keys[-1] == "live" else 200, ""
@@ -78,23 +80,8 @@ class Renewed(Peers):
         self.until_count("SELECT COUNT(*) FROM message_parked", 20)
         self.assertEqual(set(keys), {"live"})
 
-    def test_a_bad_message_is_parked_after_the_time_of_the_former_key(self):
-        def answer(request):
-            return statuses[request.headers["X-Key"]], ""
-
-        statuses = {"sandbox": 200, "live": 401}
-        self.save("headers", "X-Key: sandbox")
-        self.launch({"kind": "http", "url": self.peer(answer), "headers_file": "headers"}, fail="http.former_ms=1")
-        self.save("headers", "X-Key: live")
-        self.write(1)
-        self.all_are_done()
-
-        statuses["live"] = 400
-        self.write(1)
-        self.until_count("SELECT COUNT(*) FROM message_parked", 1)
-
     @quick
-    def test_the_next_call_has_the_new_token_and_falls_back_while_that_is_unknown(self):
+    def test_the_next_call_has_the_new_token(self):
         def tokens_of_a_call(line):
             self.save("headers", line)
             seen.clear()
@@ -112,11 +99,6 @@ class Renewed(Peers):
         self.launch({"kind": "http", "url": self.peer(answer), "headers_file": "headers"})
         self.assertEqual(tokens_of_a_call("X-Key: first"), ["first"])
         self.assertEqual(tokens_of_a_call("X-Key: second"), ["second"])
-        self.assertEqual(tokens_of_a_call("X-K"), ["second"])
-        self.assertEqual(tokens_of_a_call("X-Key: third"), ["third", "second"])
-        self.assertEqual(tokens_of_a_call("X-Key: fourth"), ["fourth", "second"])
-        known.add("third")
-        self.assertEqual(tokens_of_a_call("X-Key: third"), ["third"])
         self.stop(self.daemon)
 
     def test_the_secrets_of_serve(self):

@@ -77,7 +77,8 @@ class Gateway(Calling):
         self.next_calls_show("first")
         certificate, key = certificates.issue("second")
         (self.folder / "client.pem").write_bytes(certificate)
-        self.next_calls_show("first")
+        self.write(5)
+        self.assertIn("client.pem is missing, empty or wrong", self.until(self.pause))
         (self.folder / "client.key").write_bytes(key)
         self.next_calls_show("second")
         certificates.install(self.folder, "early", from_s=3600)
@@ -87,16 +88,27 @@ class Gateway(Calling):
     def test_a_kept_connection_does_not_keep_the_old_certificate(self):
         self.takes_only_a_whole_and_valid_pair(keep_s=600)
 
-    def test_a_refused_new_certificate_parks_nothing_while_the_former_works(self):
+    def test_a_refused_new_certificate_parks_nothing(self):
         certificates.install(self.folder, "first")
         self.behind_nginx()
-        for fault in {"issuer": "other-ca"}, {"until_s": -60}:
-            certificates.install(self.folder, "refused", **fault)
-            self.write(30)
-            self.all_are_done()
-        self.assertIn("the former ones stay in use", self.daemon.log())
+        certificates.install(self.folder, "refused", issuer="other-ca")
+        self.write(30)
+        self.until(self.pause)
         certificates.install(self.folder, "second")
         self.next_calls_show("second")
+        self.assertNotIn("CN=first", (self.folder / "access.log").read_text())
+        self.stop(self.daemon)
+
+    def test_a_certificate_that_the_gateway_does_not_accept_is_an_outage(self):
+        """nginx answers the same page to a revoked certificate, and the handler's files have not changed."""
+        certificates.install(self.folder, "refused", issuer="other-ca")
+        self.behind_nginx()
+        self.write(30)
+        self.assertIn("HTTP 400", self.until(self.pause))
+        certificates.install(self.folder, "second")
+        self.next_calls_show("second")
+        self.write(20, "bad")
+        self.until_count("SELECT COUNT(*) FROM message_parked WHERE reason = 'HTTP 400: no such order'", 20)
         self.stop(self.daemon)
 
     def test_new_authorities_count_for_the_next_call(self):

@@ -114,15 +114,6 @@ RULE(queue_paused, "orders")
 	HIDDEN_IF("statement-fails", r->database_fault.at_ms = AGO_MS(0));
 }
 
-RULE(former_credentials, "orders")
-{
-	NO_IF(s->consumers.process_count = 0);
-	GIVEN(r->former_credentials = (relmq__report_incident){ AGO_MS(59 * SECOND), "m-1" });
-	YES("59s ago, message m-1 was sent with the former", .command = "relmq trace m-1", .flow = MOVES);
-	NO_IF(r->former_credentials.at_ms = AGO_MS(MINUTE));
-	NOT_KNOWN_IF(IS_READ_ONLY, read_only());
-}
-
 RULE(statement_fails, "orders")
 {
 	GIVEN(r->database_fault = (relmq__report_failure){ AGO_MS(89 * SECOND), "m-1", "no table stock" },
