@@ -2,6 +2,7 @@
  * Retry-After. */
 #include "http/client.h"
 
+#include <arpa/inet.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -197,6 +198,34 @@ CURL *relmq__http_new(const relmq__tls_settings *tls)
 
 	curl_easy_cleanup(easy);
 	return NULL;
+}
+
+/* libcurl has the host in its usual spelling, with brackets around an address of IPv6. */
+static bool is_on_loopback(const char *url)
+{
+	char *host = NULL;
+	CURLU *parts = curl_url();
+	bool has_host = parts != NULL && curl_url_set(parts, CURLUPART_URL, url, 0) == CURLUE_OK &&
+	    curl_url_get(parts, CURLUPART_HOST, &host, 0) == CURLUE_OK;
+
+	struct in_addr v4;
+	bool is_local = false;
+	if (has_host && inet_pton(AF_INET, host, &v4) == 1) {
+		is_local = ntohl(v4.s_addr) >> 24 == IN_LOOPBACKNET;
+	} else if (has_host) {
+		const char *dot = strrchr(host, '.');
+		is_local = strcmp(host, "[::1]") == 0 || strcasecmp(dot != NULL ? dot + 1 : host, "localhost") == 0;
+	}
+
+	curl_free(host);
+	curl_url_cleanup(parts);
+	return is_local;
+}
+
+bool relmq__http_set_url(CURL *easy, const char *url)
+{
+	return RELMQ__HTTP_SET(easy, URL, url) &&
+	    relmq__http_set_text(easy, CURLOPT_NOPROXY, is_on_loopback(url) ? "*" : NULL);
 }
 
 bool relmq__http_server(const char *url, char out[RELMQ__HTTP_SERVER_SIZE])

@@ -255,7 +255,7 @@ static bool open_handles(void)
 	if (x.easy == NULL)
 		return false;
 
-	bool has_options = RELMQ__HTTP_SET(x.easy, URL, x.otel.url.data) &&
+	bool has_options = relmq__http_set_url(x.easy, x.otel.url.data) &&
 	    RELMQ__HTTP_SET(x.easy, HTTPHEADER, x.otel.headers) && RELMQ__HTTP_SET(x.easy, WRITEFUNCTION, on_answer) &&
 	    RELMQ__HTTP_SET(x.easy, TIMEOUT_MS, (long) x.otel.timeout_ms) && RELMQ__HTTP_SET(x.easy, KEYPASSWD, "") &&
 	    relmq__http_watch_retry_after(x.easy, &x.retry_after_ms);

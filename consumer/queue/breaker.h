@@ -14,7 +14,7 @@ typedef enum relmq__call_end {
 	/* After these three ends of a call, the handler's verdict counts as it is. */
 	RELMQ__CALL_SUCCEEDED,   /* the service has done the message */
 	RELMQ__CALL_ANSWERED,    /* the service works, but has not done the message */
-	RELMQ__CALL_BAD_MESSAGE, /* the message cannot be sent */
+	RELMQ__CALL_BAD_MESSAGE, /* the message cannot be sent, or its answer is too large */
 	/* After these, the service may be at fault. */
 	RELMQ__CALL_FAILED,       /* the service is overloaded or breaks off; a C handler asks for a pause */
 	RELMQ__CALL_TIMED_OUT,    /* the service has not answered in time */

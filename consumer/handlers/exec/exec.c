@@ -74,6 +74,9 @@ static void charge_failure(program *p)
 	for (const relmq_delivery *d = TAILQ_FIRST(&protocol->calls->open); d != NULL; d = TAILQ_NEXT(d, call.link))
 		n += d->call.with == protocol && d->call.begun_at < seen;
 
+	/* An answer that is too large would be so again. */
+	bool is_final = protocol->said_too_much && protocol->abandoned == 0;
+
 	if (n == 0)
 		end_child(p, "; no message loses an attempt");
 	else if (n > 1)
@@ -91,7 +94,8 @@ static void charge_failure(program *p)
 			how = RELMQ__CALL_UNSENT;
 		} else if (n == 1) {
 			relmq_delivery_reason(d, "the handler %s", protocol->fault);
-			relmq__delivery_answer(d, RELMQ_RETRY);
+			relmq__delivery_answer(d, is_final ? RELMQ_REJECT : RELMQ_RETRY);
+			how = is_final ? RELMQ__CALL_BAD_MESSAGE : how;
 		}
 
 		relmq__calls_end(protocol->calls, d, how);

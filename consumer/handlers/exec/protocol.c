@@ -186,6 +186,7 @@ static bool take_lines(relmq__protocol *protocol)
 static bool read_output(relmq__protocol *protocol)
 {
 	char *at = relmq__buf_reserve(&protocol->in, READ_BYTES);
+	protocol->said_too_much = at == NULL && protocol->in.len + READ_BYTES >= LINE_MAX_BYTES;
 	if (at == NULL)
 		return fault(protocol, "wrote a line of more than %d MiB", LINE_MAX_BYTES >> 20);
 

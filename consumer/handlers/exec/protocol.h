@@ -30,6 +30,7 @@ typedef struct relmq__protocol {
 	int64_t heard_ms;     /* the child's last answer, or the start of a call while none was open */
 	bool stdin_closed;    /* the child has closed its stdin */
 	bool silent;          /* the child has closed its stdout */
+	bool said_too_much;   /* the child has written a line that is too long */
 	char fault[240];      /* what the child did wrong; "" if it only closed its stdout */
 } relmq__protocol;
 

@@ -17,29 +17,29 @@
 enum {
 	HEADERS_MAX = 256 << 10,
 	JSON_MAX = 64 << 20,
-	REST_MAX = 1 << 20,   /* of a JSON body in which no member can follow */
+	REST_MAX = 1 << 20,   /* of a body whose JSON has ended, or has not begun */
 	DRAIN_MAX = 64 << 10, /* of an unneeded body: discarding this many bytes is cheaper than a new connection */
 	KEPT_MAX = 4 << 10    /* of the body's buffer, kept between two answers */
 };
 
 enum { EMIT, REPLY, VERDICT };
 
-static const relmq__json_stream unread = {
-	.members = { [EMIT].name = "emit", [REPLY].name = "reply", [VERDICT].name = "verdict" }
+static const relmq__http_body unread = {
+	.members.members = { [EMIT].name = "emit", [REPLY].name = "reply", [VERDICT].name = "verdict" }
 };
 
 void relmq__http_answer_reset(relmq__http_answer *a)
 {
 	relmq__buf body = a->body;
 	relmq__buf_trim(&body, KEPT_MAX);
-	relmq__json_stream_free(&a->members);
+	relmq__json_stream_free(&a->read.members);
 	*a = (relmq__http_answer){ .body = body };
 }
 
 void relmq__http_answer_free(relmq__http_answer *a)
 {
 	relmq__buf_free(&a->body);
-	relmq__json_stream_free(&a->members);
+	relmq__json_stream_free(&a->read.members);
 }
 
 /* --- reading ---------------------------------------------------------------------------------- */
@@ -66,7 +66,7 @@ static void begin(relmq__http_answer *a, const char *line)
 	a->typed = a->json = a->html = false;
 	a->delimited = strncmp(line, "HTTP/1", strlen("HTTP/1")) != 0;
 	a->retry_after_ms = 0;
-	a->members = unread;
+	a->read = unread;
 	a->location[0] = a->encoding[0] = '\0';
 }
 
@@ -121,6 +121,46 @@ static bool is_compressed(const relmq__http_answer *a)
 	return relmq__encoding_next(&encodings) != NULL;
 }
 
+/* The scripts of a whole page may hold any JSON. */
+static bool is_page(const relmq__http_body *b)
+{
+	return strncasecmp(b->head, "<!doctype", strlen("<!doctype")) == 0 ||
+	    strncasecmp(b->head, "<html", strlen("<html")) == 0;
+}
+
+static bool has_member(const relmq__json_stream *s)
+{
+	for (size_t i = 0; i < RELMQ__JSON_PICKED; i++)
+		if (s->members[i].value.len > 0)
+			return true;
+	return false;
+}
+
+/* Takes a piece of a 2xx answer's body. Under another type than JSON, text may stand in front of the object, such as a
+ * warning of PHP. So each "{" behind a fault begins a new reading, until one has met a member. */
+static void read_piece(relmq__http_body *b, bool is_json_type, const char *bytes, size_t n)
+{
+	size_t len = strlen(b->head);
+	for (size_t i = 0; i < n && len + 1 < sizeof(b->head); i++)
+		if (strchr(" \t\r\n\"\xef\xbb\xbf", bytes[i]) == NULL) /* also a byte order mark, and NUL */
+			b->head[len++] = bytes[i];
+
+	if (is_json_type || is_page(b)) {
+		relmq__json_stream_read(&b->members, bytes, n);
+		return;
+	}
+
+	for (size_t i = 0; i < n; i++) {
+		relmq__json_stream_read(&b->members, bytes + i, 1);
+		if (bytes[i] != '{' || b->members.fault == NULL || has_member(&b->members))
+			continue;
+
+		relmq__json_stream_free(&b->members);
+		b->members = unread.members;
+		relmq__json_stream_read(&b->members, bytes + i, 1);
+	}
+}
+
 bool relmq__http_answer_body(relmq__http_answer *a, const char *bytes, size_t n)
 {
 	size_t read_max = DRAIN_MAX;
@@ -130,10 +170,10 @@ bool relmq__http_answer_body(relmq__http_answer *a, const char *bytes, size_t n)
 		relmq__buf_add(&a->body, bytes, n);
 		read_max = RELMQ__DECOMPRESSED_MAX;
 	} else {
-		relmq__json_stream_read(&a->members, bytes, n);
-		if (relmq__json_stream_is_open(&a->members))
+		read_piece(&a->read, a->json, bytes, n);
+		if (relmq__json_stream_is_open(&a->read.members))
 			read_max = JSON_MAX;
-		else if (a->json)
+		else if (a->json || (a->html && !is_page(&a->read)))
 			read_max = REST_MAX;
 	}
 
@@ -142,27 +182,32 @@ bool relmq__http_answer_body(relmq__http_answer *a, const char *bytes, size_t n)
 	return !a->enough;
 }
 
-/* The members of a 2xx answer. Those of a compressed one are read now, into `room`, which the caller frees.
- * Sets *wrong to NULL, or to what is wrong with the body. */
-static const relmq__json_stream *members_of(const relmq__http_answer *a, relmq__json_stream *room, const char **wrong)
+/* The body of a 2xx answer. A compressed one is read now, into `room`, whose members the caller frees. `wrong` gets
+ * RELMQ_OK, or what is wrong with the body: RELMQ_ETOOBIG or RELMQ_EINVAL. */
+static const relmq__http_body *body_of(const relmq__http_answer *a, relmq__http_body *room, relmq__error *wrong)
 {
 	*room = unread;
-	*wrong = NULL;
+	wrong->code = RELMQ_OK;
 	if (!is_compressed(a) || a->body_bytes == 0) {
-		if (a->enough && relmq__json_stream_is_open(&a->members))
-			*wrong = "is longer than 64 MiB";
-		return &a->members;
+		if (a->enough && relmq__json_stream_is_open(&a->read.members))
+			(void) relmq__fail(wrong, RELMQ_ETOOBIG, 0, "is longer than 64 MiB");
+		return &a->read;
+	}
+
+	if (a->enough) {
+		(void) relmq__fail(wrong, RELMQ_ETOOBIG, 0, "is compressed, and longer than 32 MiB");
+		return room;
 	}
 
 	relmq__buf plain = {};
 	amqp_bytes_t text = { a->body.len, a->body.data };
-	if (a->enough)
-		*wrong = "is compressed, and longer than 32 MiB";
+	const char *fault = relmq__decompress(amqp_cstring_bytes(a->encoding), &text, &plain);
+	if (fault != NULL)
+		(void) relmq__fail(
+		    wrong, plain.len > RELMQ__DECOMPRESSED_MAX ? RELMQ_ETOOBIG : RELMQ_EINVAL, 0, "%s", fault);
 	else
-		*wrong = relmq__decompress(amqp_cstring_bytes(a->encoding), &text, &plain);
+		read_piece(room, a->json, text.bytes, text.len);
 
-	if (*wrong == NULL)
-		relmq__json_stream_read(room, text.bytes, text.len);
 	relmq__buf_free(&plain);
 	return room;
 }
@@ -170,10 +215,10 @@ static const relmq__json_stream *members_of(const relmq__http_answer *a, relmq__
 /* Whether the bytes that have not come could hold `emit` or `reply`. */
 static bool may_lack_members(const relmq__http_answer *a)
 {
-	relmq__json_stream room;
-	const char *wrong;
-	bool may_lack = relmq__json_stream_is_open(members_of(a, &room, &wrong));
-	relmq__json_stream_free(&room);
+	relmq__http_body room;
+	relmq__error ignored;
+	bool may_lack = relmq__json_stream_is_open(&body_of(a, &room, &ignored)->members);
+	relmq__json_stream_free(&room.members);
 	return may_lack;
 }
 
@@ -188,7 +233,7 @@ bool relmq__http_answer_suffices(const relmq__http_answer *a, bool interrupted)
 
 bool relmq__http_answer_is_whole(const relmq__http_answer *a, bool emits)
 {
-	bool is_blank = relmq__json_stream_is_blank(&a->members) && a->body.len == 0;
+	bool is_blank = relmq__json_stream_is_blank(&a->read.members) && a->body.len == 0;
 	bool has_its_end = a->in_body && (a->delimited || (is_blank && !emits));
 	return has_its_end || !is_good(a) || relmq__http_answer_suffices(a, emits);
 }
@@ -237,7 +282,7 @@ static void say(relmq_delivery *d, relmq_verdict verdict, const relmq__http_answ
 static relmq_code parse_member(const relmq__json_picked *m, json_t **value, relmq__error *err)
 {
 	if (m->value.failed)
-		return relmq__fail(err, RELMQ_EINVAL, 0, "has more than 1 MiB in %s", m->name);
+		return relmq__fail(err, RELMQ_ETOOBIG, 0, "has more than 1 MiB in %s", m->name);
 	if (m->value.len == 0)
 		return RELMQ_OK;
 
@@ -261,11 +306,8 @@ static relmq_code check_verdict(const relmq__json_stream *body, relmq__error *er
 	    "has another verdict than \"done\": answer a failure with the status 500 or 422, or rename that member");
 }
 
-/* `wrong` is that of members_of(). */
-static relmq_code take_members(relmq_delivery *d, const relmq__json_stream *body, const char *wrong, relmq__error *err)
+static relmq_code take_members(relmq_delivery *d, const relmq__json_stream *body, relmq__error *err)
 {
-	if (wrong != NULL)
-		return relmq__fail(err, RELMQ_EINVAL, 0, "%s", wrong);
 	if (body->fault != NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0,
 		    "cannot be read at byte %zu: %s; send valid JSON in UTF-8, and if it is compressed, send Content-Encoding",
@@ -314,22 +356,34 @@ static relmq_code check_other_type(const relmq_delivery *d, const relmq__json_st
 	return check_verdict(body, err);
 }
 
+/* Gives a 2xx answer its verdict. */
 static void read_body(relmq_delivery *d, const relmq__http_answer *a)
 {
 	relmq__error err;
-	relmq__json_stream room;
-	const char *wrong;
-	const relmq__json_stream *body = members_of(a, &room, &wrong);
+	relmq__http_body room;
+	const relmq__http_body *body = body_of(a, &room, &err);
+
+	relmq_code code = err.code;
+	if (!a->json)
+		code = check_other_type(d, &body->members, &err);
+	else if (code == RELMQ_OK)
+		code = take_members(d, &body->members, &err);
 
 	/* The server may have done its work, but the messages to emit may be incomplete. Repeating the request is better
-	 * than losing them. */
-	relmq_code code = a->json ? take_members(d, body, wrong, &err) : check_other_type(d, body, &err);
+	 * than losing them, unless the next answer would be as large. */
 	if (code != RELMQ_OK) {
-		relmq__delivery_answer(d, RELMQ_RETRY);
+		relmq__delivery_answer(d, code == RELMQ_ETOOBIG ? RELMQ_REJECT : RELMQ_RETRY);
 		relmq_delivery_reason(d, "HTTP %d, but its JSON %s", a->status, err.text);
+	} else if (strcasecmp(body->head, "retry") == 0 || strcasecmp(body->head, "reject") == 0) {
+		relmq__delivery_answer(d, RELMQ_RETRY);
+		relmq_delivery_reason(d,
+		    "HTTP %d, but its body says \"%s\": answer a failure with the status 500 or 422", a->status,
+		    body->head);
+	} else {
+		relmq__delivery_answer(d, RELMQ_DONE);
 	}
 
-	relmq__json_stream_free(&room);
+	relmq__json_stream_free(&room.members);
 }
 
 /* Every request has an Idempotency-Key, so 409 says that an earlier request with this key is still running.
@@ -349,7 +403,6 @@ void relmq__http_answer_apply(const relmq__http_answer *a, relmq_delivery *d)
 		relmq_delivery_reason(
 		    d, "HTTP %d, but a malformed header hides any emit or reply; fix that header", status);
 	} else if (is_good(a)) {
-		relmq__delivery_answer(d, RELMQ_DONE);
 		read_body(d, a);
 	} else if (is_final_refusal(status)) {
 		say(d, RELMQ_REJECT, a);

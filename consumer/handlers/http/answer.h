@@ -2,7 +2,7 @@
  * outcome. This file knows no connection.
  *
  *   2xx                      DONE; the messages of `emit` in a JSON body are sent too (emit.h). RETRY if the
- *                            body cannot be read, or has another verdict.
+ *                            body cannot be read, or has another verdict. REJECT if it is too large.
  *   408, 409, 425, 429, 5xx  RETRY, not before the time of Retry-After
  *   other 4xx                REJECT
  *   3xx, invalid status      RETRY: the address is wrong, or another service answers there
@@ -16,6 +16,11 @@
 
 enum { RELMQ__HTTP_LOCATION_SIZE = 256 };
 
+typedef struct relmq__http_body { /* what is kept of a 2xx answer's body */
+	relmq__json_stream members;
+	char head[16]; /* the first bytes, without blanks and quotes */
+} relmq__http_body;
+
 typedef struct relmq__http_answer {
 	int status;             /* 0: no status received */
 	bool typed, json;       /* a Content-Type has come; that type is JSON */
@@ -27,7 +32,7 @@ typedef struct relmq__http_answer {
 	char location[RELMQ__HTTP_LOCATION_SIZE];
 	size_t header_bytes, body_bytes; /* received so far */
 	relmq__buf body;                 /* a 2xx answer that is compressed, or the beginning of a failure's body */
-	relmq__json_stream members;      /* of a 2xx answer that is not compressed */
+	relmq__http_body read;           /* of a 2xx answer that is not compressed */
 	bool enough;   /* reading stopped within the body, because the rest is not needed or too long */
 	bool too_much; /* reading stopped at the headers' limit */
 } relmq__http_answer;

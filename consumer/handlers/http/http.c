@@ -145,6 +145,8 @@ static relmq__call_end classify_end(const http_worker *w, const relmq__http_requ
 	r->site->emits = r->site->emits || r->delivery->handler.emit != NULL;
 	note_large_headers(r, result);
 
+	if (status / 100 == 2 && r->delivery->verdict == RELMQ_REJECT) /* the answer is too large */
+		return RELMQ__CALL_BAD_MESSAGE;
 	if (status == 429 || (status >= 502 && status <= 504)) { /* too many requests, or nothing behind the gateway */
 		obey_retry_after(w, r);
 		return RELMQ__CALL_FAILED;

@@ -135,7 +135,7 @@ static bool set_up(relmq__http_request *r)
 {
 	CURL *e = r->easy;
 	const relmq__consumer_queue *q = r->site->calls->queue;
-	return set_callbacks(r) && RELMQ__HTTP_SET(e, URL, q->handler.url) &&
+	return set_callbacks(r) && relmq__http_set_url(e, q->handler.url) &&
 	    RELMQ__HTTP_SET(e, ACCEPT_ENCODING, "identity") && RELMQ__HTTP_SET(e, HTTP_CONTENT_DECODING, 0L) &&
 	    RELMQ__HTTP_SET(e, POST, 1L) && RELMQ__HTTP_SET(e, SUPPRESS_CONNECT_HEADERS, 1L) &&
 	    RELMQ__HTTP_SET(e, CONNECTTIMEOUT_MS, (long) relmq__min(q->handler_timeout_ms, CONNECT_MS)) &&

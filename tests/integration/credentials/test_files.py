@@ -153,7 +153,7 @@ class Quoted(Peers):
 
     def test_a_proxy_quotes_its_login(self):
         proxy = self.peer(lambda request: (400, request.headers["Proxy-Authorization"]))
-        self.launch({"kind": "http", "url": f"http://127.0.0.1:{self.dead_port}/"},
+        self.launch({"kind": "http", "url": "http://service.invalid/"},
                     env={"http_proxy": proxy.replace("//", "//ann:hunter%40a@"), "no_proxy": "", "NO_PROXY": ""})
         self.write(1)
         self.until_sql("SELECT reason FROM message_parked", "HTTP 400: Basic ***")
@@ -173,7 +173,7 @@ class Proxy(Peers):
     def behind_proxy(self, status):
         proxy = self.peer(lambda _: (status, ""))
         self.env |= {"https_proxy": proxy.replace("//", "//ann:hunter22@"), "no_proxy": "", "NO_PROXY": ""}
-        self.url = f"https://127.0.0.1:{self.dead_port}/"
+        self.url = "https://service.invalid/"  # only the proxy is told this name
         return "the proxy " + proxy.removeprefix("http://")
 
     def is_named(self, status, header_bytes=1):
@@ -185,6 +185,20 @@ class Proxy(Peers):
         self.assertNotRegex(self.all_that_is_shown(), "cert_file|hunter22")
         self.assertEqual(self.sql("SELECT msg_id FROM message_parked"), "")
         self.stop(self.daemon)
+
+    def is_bypassed_for(self, host):
+        proxy, service = self.peer(lambda _: (422, "the proxy")), self.peer(lambda _: (200, ""))
+        self.launch({"kind": "http", "url": service.replace("127.0.0.1", host)},
+                    env={"http_proxy": proxy, "ALL_PROXY": proxy, "no_proxy": "", "NO_PROXY": ""})
+        self.write(1)
+        self.until_sql("SELECT COUNT(*) FROM message_inbox", 1)
+        self.all_are_done()
+
+    def test_a_handler_on_a_loopback_address_needs_no_proxy(self):
+        self.is_bypassed_for("127.0.0.1")
+
+    def test_a_handler_on_localhost_needs_no_proxy(self):
+        self.is_bypassed_for("LocalHost")
 
     def test_a_proxy_that_forbids_the_tunnel(self):
         self.is_named(403)

@@ -90,7 +90,7 @@ Test(exec_handler, a_fault_costs_the_others_nothing)
 
 Test(exec_handler, a_line_without_end_is_not_waited_for)
 {
-	exec_open(&e, "\"workers\":1", "\"max_attempts\":1", "");
+	exec_open(&e, "\"workers\":1", "\"max_attempts\":1000", ""); /* a second attempt would not help */
 	put(&e, e.queue, &(note){ .id = "endless", .order = "endless" }, 1);
 	proc p = consumer_start(&e, NULL);
 	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 1);

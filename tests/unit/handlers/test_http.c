@@ -401,6 +401,19 @@ static const emit_case emits[] = {
 	{ "application/json", "Warning: x {\"emit\":[{\"routing_key\":\"m\"}]}", RELMQ_RETRY, false, "cannot be read" },
 	{ "application/json", "{\"a\":\"5\"\",\"emit\":[{\"routing_key\":\"m\"}]}", RELMQ_RETRY, false,
 	    "cannot be read" },
+	{ "text/plain", "retry\n", RELMQ_RETRY, false, "its body says \"retry\"" },
+	{ "text/html", "\xef\xbb\xbf REJECT", RELMQ_RETRY, false, "its body says \"REJECT\"" },
+	{ "application/json", "\"retry\"", RELMQ_RETRY, false, "its body says" },
+	{ "application/json", "reject", RELMQ_RETRY, false, "its body says" },
+	{ "text/plain", "done", RELMQ_DONE, false, "" },
+	{ "text/plain", "retry is not needed", RELMQ_DONE, false, "" },
+	{ "text/html", "<br />\n<b>Warning</b>: in {closure} \"x<br />\n{\"verdict\":\"retry\"}", RELMQ_RETRY, false,
+	    "another verdict" },
+	{ "text/html", "Notice: {}{{\"emit\":[{\"routing_key\":\"m\"}]}\nNotice: {}", RELMQ_RETRY, false,
+	    "needs Content-Type" },
+	{ "text/html", "Warning: x {\"verdict\":\"done\",\"order\":{\"verdict\":1}}", RELMQ_DONE, false, "" },
+	{ "text/html", "<p>Thanks {0}</p>", RELMQ_DONE, false, "" },
+	{ "text/html", "<!DOCTYPE html><script>a = {\"verdict\":\"guilty\"}</script>", RELMQ_DONE, false, "" },
 	{ "application/json", "", RELMQ_DONE, false, "" },
 	{ "application/json", "OK", RELMQ_DONE, false, "" },
 	{ "application/json", "{\"id\":123456789012345678901234567890}", RELMQ_DONE, false, "" },
@@ -479,6 +492,7 @@ static void expect_typed(const char *type, const char *header, const void *body,
 	relmq__delivery_move(d, RELMQ__DELIVERY_IN_CALL);
 	relmq__http_answer_apply(&a, d);
 	cr_expect_eq(d->handler.emit != NULL, reason[0] == '\0', "%s", d->reason);
+	cr_expect_eq(d->verdict == RELMQ_REJECT, strstr(reason, "MiB") != NULL, "%s", d->reason);
 	cr_expect_not_null(strstr(d->reason, reason), "%s", d->reason);
 	relmq__http_answer_free(&a);
 	relmq__delivery_free(d);
@@ -509,5 +523,12 @@ Test(http, emit_is_found_in_a_long_or_packed_body)
 	relmq__buf_reset(&body);
 	relmq__buf_addf(&body, "{\"emit\":[%*s]}", MIB + 1, "");
 	expect_json("A: b\r\n", body.data, body.len, "more than 1 MiB");
+
+	relmq__buf_reset(&body);
+	relmq__buf_addf(&body, "[%*s", 64 * MIB, "");
+	expect_json("A: b\r\n", body.data, body.len, "longer than 64 MiB");
+	len = sizeof(packed);
+	cr_assert_eq(compress(packed, &len, (const Bytef *) body.data, 33 * MIB), Z_OK);
+	expect_json("Content-Encoding: deflate\r\n", packed, len, "more than 32 MiB");
 	relmq__buf_free(&body);
 }

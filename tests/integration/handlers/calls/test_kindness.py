@@ -125,7 +125,7 @@ class Http(Parking):
 
         messages = ids(range(3))
         self.put(messages)
-        self.use(3, handler={"url": f"https://127.0.0.1:{self.service.port}/"}, max_attempts=1)
+        self.use(3, handler={"url": "https://service.invalid/"}, max_attempts=1)  # only the proxy is told this name
         with mock.patch.object(self.service, "serve", refuse), \
                 mock.patch.dict(self.env, https_proxy=f"http://127.0.0.1:{self.service.port}", no_proxy="",
                                 NO_PROXY=""):
