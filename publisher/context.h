@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/queue.h"
 #include "db/doorbell.h"
+#include "publisher/failures.h"
 #include "publisher/lease.h"
 #include "publisher/reader/reader.h"
 #include "publisher/row.h"
@@ -37,6 +38,7 @@ typedef struct relmq__relay {
 	relmq__doorbell doorbell;
 	relmq__reader reader;
 	relmq__relay_stats stats;
+	relmq__relay_failures failures;
 } relmq__relay;
 
 /** True: the wire thread gives the row back unsent, and the store thread chooses again. The lease is checked here too,

@@ -1,5 +1,6 @@
 list(APPEND relmq_library_sources
     publisher/emptied.c
+    publisher/failures.c
     publisher/lease.c
     publisher/owner.c
     publisher/reader/move.c

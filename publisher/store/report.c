@@ -121,6 +121,7 @@ static void write_text(relmq__relay_reporter *r, relmq__buf *text, const relmq__
 		relmq__json_raw(text, "dropped", dropped);
 	free(dropped);
 
+	relmq__relay_failures_json(&relay->failures, text);
 	relmq__delayed_json(&r->delayed, text, clock_us);
 	if (relmq__now_ms() - r->hot.last_ms < HOT_MS)
 		write_hot_key(r, text);

@@ -17,6 +17,13 @@
 
 /* --- one turn --------------------------------------------------------------------- */
 
+/* Returns `code`. */
+static relmq_code note_job(const relmq__store *s, relmq__relay_job job, relmq_code code, const relmq__error *err)
+{
+	relmq__relay_failures_note(&s->relay->failures, job, code != RELMQ_OK ? err : NULL);
+	return code;
+}
+
 /* A batch need not wait for more rows if none can come. */
 static relmq_code settle(relmq__store *s, relmq__error *err)
 {
@@ -68,7 +75,12 @@ static relmq_code scan(relmq__store *s, relmq__error *err)
 		    relmq__store_hand_out, s, &moved, err);
 		cost_us += s->scan.query_us;
 		relmq__store_tell_wire(s); /* PENDING rows do not wait while SCHEDULED rows are taken */
+
+		bool takes = code == RELMQ_OK && s->scan.takes.count > 0;
 		code = relmq__scan_finish(&s->scan, &s->db, &s->relay->lease, code, relmq__store_hand_out, s, err);
+		if (takes) /* a failed take does not fail the scan */
+			relmq__relay_failures_note(
+			    &s->relay->failures, RELMQ__JOB_TAKE, s->scan.takes.failing ? err : NULL);
 	}
 
 	relmq__store_tell_wire(s);
@@ -116,6 +128,10 @@ static relmq_code tick(relmq__store *s, relmq__error *err)
 	if (due && (s->relay->lease.has_compared_vhost || s->relay->lease.without_broker))
 		atomic_store(&s->relay->is_admitted, true);
 
+	/* If a statement below keeps failing, only this report can tell of it. */
+	if (code == RELMQ_OK && due && s->relay->failures.jobs[RELMQ__JOB_RENEW].count > 0)
+		code = relmq__relay_report_save(&s->report, s->relay, &s->db, &s->scan.destinations, &s->settler, err);
+
 	if (code == RELMQ_OK && due)
 		code = relmq__relay_report_beat(&s->report, &s->db, s->settings->lease_ms / 3, err);
 	if (code == RELMQ_OK && due)
@@ -134,12 +150,12 @@ static relmq_code work(relmq__store *s, relmq__error *err)
 	if (s->db.mysql == NULL)
 		code = relmq__store_open_session(s, err);
 	if (code == RELMQ_OK)
-		code = tick(s, err);
+		code = note_job(s, RELMQ__JOB_RENEW, tick(s, err), err);
 	if (code == RELMQ_OK)
-		code = settle(s, err);
+		code = note_job(s, RELMQ__JOB_SETTLE, settle(s, err), err);
 
 	if (code == RELMQ_OK && relmq__now_ms() >= next_scan_ms(s))
-		code = scan(s, err);
+		code = note_job(s, RELMQ__JOB_SCAN, scan(s, err), err);
 
 	if (code == RELMQ_OK && s->stop_by_ms == 0)
 		code = relmq__purge_tick(&s->purge, &s->db, s->relay, s->idle, err);

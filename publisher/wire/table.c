@@ -171,6 +171,7 @@ static void append(table_wire *w)
 	atomic_store(&stats->in_flight, w->count);
 
 	bool done = relmq__append(&w->appender, w->items, w->count, &err) == RELMQ_OK;
+	relmq__relay_failures_note(&w->relay->failures, RELMQ__JOB_APPEND, done ? NULL : &err);
 	if (done)
 		relmq__outage_over(&w->outage);
 	else

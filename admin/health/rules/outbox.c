@@ -4,6 +4,7 @@
 #include "admin/health/inspect/no_route.h"
 #include "admin/health/rules/rule.h"
 #include "base/cell.h"
+#include "base/code_span.h"
 #include "base/fit.h"
 #include "records/routes/routes.h"
 
@@ -77,6 +78,30 @@ void relmq__find_relay_makes_way(relmq__evaluation *e)
 void relmq__find_relay_blocked(relmq__evaluation *e)
 {
 	find_relays_with(e, "blocked", 1);
+}
+
+void relmq__find_relay_fails(relmq__evaluation *e)
+{
+	const relmq__seen_relays *relays = &e->snapshot->relays;
+	if (!relmq__evaluation_knows(e, &relays->part))
+		return;
+
+	for (const relmq__seen_relay *r = relays->items; r < relays->items + relays->count; r++) {
+		const json_t *failing = json_object_get(r->report, "failing");
+		const char *job = json_string_value(json_object_get(failing, "job"));
+		const char *error = json_string_value(json_object_get(failing, "error"));
+		if (job == NULL || error == NULL)
+			continue;
+
+		char text[512];
+		(void) relmq__fit_text(text, sizeof(text), "%s", error);
+		relmq__code_unmark_commands(text); /* a trigger can signal any text */
+
+		int64_t at_us = json_integer_value(json_object_get(r->report, "at_us"));
+		int64_t for_ms = json_integer_value(json_object_get(failing, "for_ms"));
+		e->subject = r->owner.text;
+		relmq__evaluation_yes(e, at_us > 0 ? at_us - for_ms * 1000 : 0, "it fails at %s: %s", job, text);
+	}
 }
 
 /* Appends how many keys and rows wait behind the destination's rows: all of a paused one, or else its failed ones. */

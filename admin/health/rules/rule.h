@@ -113,8 +113,9 @@ const relmq__process_report *relmq__consumer_with(const relmq__evaluation *e, bo
 relmq__rule_fn relmq__find_vhost_differs;
 /* outbox.c */
 relmq__rule_fn relmq__find_no_relay, relmq__find_clock_behind, relmq__find_relay_no_broker, relmq__find_relay_makes_way,
-    relmq__find_relay_blocked, relmq__find_destination_paused, relmq__find_rows_failed, relmq__find_rows_abandoned,
-    relmq__find_rows_locked, relmq__find_rows_overtaken, relmq__find_rows_old, relmq__find_delayed_unbound;
+    relmq__find_relay_blocked, relmq__find_relay_fails, relmq__find_destination_paused, relmq__find_rows_failed,
+    relmq__find_rows_abandoned, relmq__find_rows_locked, relmq__find_rows_overtaken, relmq__find_rows_old,
+    relmq__find_delayed_unbound;
 /* adoptions.c */
 relmq__rule_fn relmq__find_adoption_unfinished, relmq__find_adoption_broken, relmq__find_adoption_stalled;
 /* queues.c */

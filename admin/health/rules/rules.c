@@ -7,8 +7,9 @@
 #define LIST_CONSUMERS "rabbitmqctl list_consumers --vhost ^"
 #define LIST_QUEUES    "rabbitmqctl list_queues --vhost ^ name messages_ready messages_unacknowledged"
 
-#define RELAY_CAUSES \
-	"schema-differs", "database-read-only", "no-relay", "clock-behind", "relay-no-broker", "relay-blocked"
+#define RELAY_CAUSES                                                                                            \
+	"schema-differs", "database-read-only", "no-relay", "clock-behind", "relay-no-broker", "relay-blocked", \
+	    "relay-fails"
 #define QUEUE_CAUSES                                                                            \
 	"database-read-only", "broker-down", "queue-missing", "queue-no-leader", "no-consumer", \
 	    "partition-no-consumer", "statement-fails", "queue-paused"
@@ -45,6 +46,8 @@ const relmq__rule relmq__rules[] = {
 	{ "relay-blocked", RELMQ__OF_RELAY, relmq__find_relay_blocked, STANDS_STILL,
 	    "A memory or disk alarm of the broker blocks relay @", "rabbitmq-diagnostics alarms",
 	    { "broker-down", "relay-no-broker" } },
+	{ "relay-fails", RELMQ__OF_RELAY, relmq__find_relay_fails, STANDS_STILL, "A statement of relay @ keeps failing",
+	    RELMQ__NO_COMMAND, { "schema-differs", "database-read-only" } },
 	{ "destination-paused", RELMQ__OF_DESTINATION, relmq__find_destination_paused, MOVES, "Sending to @ is paused",
 	    "relmq outbox list --status pending,failed,scheduled", { NULL } },
 	{ "rows-failed", RELMQ__OF_DESTINATION, relmq__find_rows_failed, MOVES,

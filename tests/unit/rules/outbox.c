@@ -74,6 +74,16 @@ RULE(relay_blocked, "relay-2")
 	NOT_KNOWN_IF(IS_READ_ONLY, read_only());
 }
 
+#define FAILING "{'failing':{'job':'reading the outbox','error':'no such column','for_ms':20000}}"
+
+RULE(relay_fails, "relay-2")
+{
+	GIVEN(relay_reports(FAILING));
+	YES("relay-2 keeps failing ... reading the outbox: no such column", .command = "", .flow = STANDS_STILL);
+	NO_IF(the.subject = "relay-1");
+	NOT_KNOWN_IF(IS_READ_ONLY, read_only());
+}
+
 static void overtaken(int64_t ms_ago)
 {
 	relay_reports("{'overtaken_at_us':%lld,'stats':{'overtaken':7}}", (long long) AGO_US(ms_ago));
@@ -211,6 +221,7 @@ RULE(rows_old, "")
 	HIDDEN_IF("clock-behind", s->relays.unrenewed_shards = 1);
 	HIDDEN_IF("relay-no-broker", relay_reports("{'stats':{'broker_up':0}}"));
 	HIDDEN_IF("broker-down", relay_reports("{'stats':{'broker_up':0}}"), broker_down());
+	HIDDEN_IF("relay-fails", relay_reports(FAILING));
 	HIDDEN_IF("relay-blocked", relay_reports("{'stats':{'blocked':1}}"));
 	HIDDEN_IF("database-read-only", read_only());
 	HIDDEN_IF("destination-paused", pause_orders());
