@@ -49,6 +49,7 @@ enum {
 	COL_DUE,
 	COL_UPDATED,
 	COL_STATUS,
+	COL_IS_EARLY,
 	COL_MESSAGE, /* the first of relmq__message_columns */
 	COL_EXCHANGE = COL_MESSAGE + RELMQ__MESSAGE_COLUMN_exchange,
 	COL_RKEY = COL_MESSAGE + RELMQ__MESSAGE_COLUMN_routing_key,
@@ -90,7 +91,7 @@ static void build_columns(relmq__buf *sql, size_t largest)
 	relmq__buf_addf(sql,
 	    "SELECT o.id, o.retry_count, %s, CRC32(o.msg_id), OCTET_LENGTH(o.payload),"
 	    " CASE WHEN o.status = " RELMQ__SQL_SCHEDULED " OR %s THEN %s END,"
-	    " CASE WHEN o.status = " RELMQ__SQL_SCHEDULED " THEN " RELMQ__UPDATED_US " END, o.status",
+	    " CASE WHEN o.status = " RELMQ__SQL_SCHEDULED " THEN " RELMQ__UPDATED_US " END, o.status, " RELMQ__IS_EARLY,
 	    RELMQ__TIMESTAMP_US("o.created_at"), RELMQ__IS_TAKEN, RELMQ__TIMESTAMP_US("o.next_retry_at"));
 	for (size_t i = 0; i < RELMQ__MESSAGE_COLUMN_COUNT; i++)
 		add_column(sql, &relmq__message_columns[i], largest);
@@ -213,6 +214,10 @@ static void accept_row(page *p, MYSQL_ROW row, const unsigned long *len)
 
 	if (c == NULL || c->status != strtoul(row[COL_STATUS], NULL, 10))
 		return;
+	c->early = row[COL_IS_EARLY] != NULL && row[COL_IS_EARLY][0] == '1';
+	if (c->early)
+		return;
+
 	bool page_has_ended = p->full || p->cut > 0;
 	if (p->by_id && (page_has_ended || c->handed))
 		return;

@@ -205,6 +205,7 @@ typedef struct hand_out {
 	relmq__hand_out_fn fn;
 	void *arg;
 	size_t handed, ahead; /* rows handed out, and followers read ahead */
+	size_t scheduled;     /* rows that were early, and are SCHEDULED now */
 	size_t held;          /* rows newly held back for their destination */
 } hand_out;
 
@@ -302,6 +303,9 @@ static relmq_code hand_out_chosen(
 
 		relmq__row_choice_take_back(c, chosen);
 		close_gaps(s, chosen);
+		if (code == RELMQ_OK)
+			code = relmq__take_schedule_early(s, db, chosen, &h->scheduled, err);
+
 		bool has_room = h->handed < want && s->bytes < full;
 		goes_on = h->held > before && has_room && relmq__now_ms() < end_ms;
 	} while (code == RELMQ_OK && goes_on);
@@ -348,7 +352,7 @@ relmq_code relmq__scan_run(relmq__scan *s, relmq__db *db, relmq__lease *lease, u
 
 	adapt(s, lease, &v);
 	s->moved = h.handed + h.ahead;
-	*moved += s->moved + h.held;
+	*moved += s->moved + h.held + h.scheduled;
 	return code;
 }
 

@@ -21,6 +21,7 @@ typedef struct relmq__candidate {
 	bool follows; /* read ahead, because an earlier row of the key is in flight */
 	bool due;     /* FAILED and SCHEDULED: its time has come, and no other session is known to have locked it */
 	bool waits;   /* the row waits during this scan, even if its destination releases it */
+	bool early;   /* the row is PENDING, but RELMQ__IS_EARLY */
 	bool handed;  /* the row was handed out or added to the followers */
 } relmq__candidate;
 
@@ -208,6 +209,17 @@ void relmq__scan_build_new_rows(relmq__scan *s);
 /* Shows whether the outbox's row `o` has changed. */
 #define RELMQ__UPDATED_US "COALESCE(CAST(" RELMQ__DECIMAL_US("o.updated_at") " AS UNSIGNED), 0)"
 
+/* The row `o` was written for a later time, but is PENDING: under a BEFORE INSERT trigger, MySQL computes the default of
+ * `status` as if next_retry_at were NULL. A row that was taken before the clock went back has a later updated_at, and
+ * one that a person has reset after a refusal has a last_error. */
+#define RELMQ__IS_EARLY                                                                                      \
+	"(o.status = " RELMQ__SQL_PENDING " AND o.next_retry_at > NOW(6) AND o.next_retry_at > o.updated_at" \
+	" AND o.last_error IS NULL)"
+
+/** Makes those of the first `chosen` rows of scan->found SCHEDULED that are `early`, and adds their number to *count.
+ *  Sends no statement if there are none. */
+[[nodiscard]] relmq_code relmq__take_schedule_early(
+    relmq__scan *s, relmq__db *db, size_t chosen, size_t *count, relmq__error *err);
 /** Keeps the choice from the SCHEDULED rows that cannot be taken now. Asks the server only if a row was locked of late.
  *  scan->found must be sorted by id. */
 [[nodiscard]] relmq_code relmq__take_pass_locked(relmq__scan *s, relmq__db *db, relmq__error *err);

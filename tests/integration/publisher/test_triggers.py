@@ -70,3 +70,23 @@ class KeepsFailing(Outbox):
 
     def test_a_statement_that_fails_between_the_renewal_and_the_report(self):
         self.statement_is_reported(r"^SELECT COUNT\(key_from\)", "writing its own tables")
+
+
+class Scheduled(Outbox):
+    def test_a_row_waits_for_its_time_although_a_trigger_has_made_it_pending(self):
+        """MySQL does that under any BEFORE INSERT trigger."""
+        on_mariadb = "MariaDB" in self.sql("SELECT VERSION()")
+        self.sql("CREATE TRIGGER typed BEFORE INSERT ON message_outbox FOR EACH ROW SET NEW.type = 't'"
+                 + ", NEW.status = 0" * on_mariadb)
+        self.write(1500, "NOW(6) + INTERVAL 1 HOUR")
+        self.write(20)
+        self.assertEqual(self.sql("SELECT DISTINCT status FROM message_outbox"), "0")
+
+        relay = self.start("relmq-publisher")
+        self.until_sql("SELECT COUNT(*) FROM message_outbox WHERE status = 0", 0)
+        self.assertEqual(self.sql("SELECT status, COUNT(*) FROM message_outbox GROUP BY status"), "4 1500")
+        self.assertEqual(self.number("SELECT COUNT(*) FROM message_deferred"), 20)
+
+        self.sql("UPDATE message_outbox SET next_retry_at = NOW(6) WHERE id = 1 AND status = 4")
+        self.until_sql("SELECT COUNT(*) FROM message_deferred", 21)
+        self.stop(relay)
