@@ -152,10 +152,28 @@ static void add_checksum_to_ids(relmq__adoption *a)
 	relmq__adopt_write_values(a);
 }
 
+/* Neither way suits every table, so there is no default. A table that has, or had, triggers needs no --by: the command
+ * that 0.7.0 has stored for it lacks the option, and `relmq status` proposes that command. */
+static void require_way(relmq__adoption *a)
+{
+	if (has(a, "--by") || relmq__adopt_has_triggers(a) || a->has_record || a->renamed != NULL)
+		return;
+
+	if (a->is_read)
+		relmq__adopt_refuse(a, "%s is adopted by reading: add --by reading; --undo takes that back", a->name);
+	else
+		relmq__adopt_refuse(a,
+		    "say how to adopt %s: --by reading sends each committed row when it is due; --by triggers sends it"
+		    " as it was inserted, whatever its status",
+		    a->name);
+}
+
 /* Works out the mapping. A table that already has triggers is asked no questions about its columns: an earlier version
  * of relmq may have adopted it without them. */
 static void plan(relmq__adoption *a)
 {
+	require_way(a);
+
 	bool triggers =
 	    relmq__adopt_has_triggers(a) || a->triggers[RELMQ__CHANGE] != NULL || a->triggers[RELMQ__MARK] != NULL;
 	if (a->reads ? triggers || a->has_record : a->is_read)

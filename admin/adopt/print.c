@@ -235,7 +235,7 @@ void relmq__adopt_print_plan(relmq__adoption *a)
 		(a->reads ? print_reading : print_triggers)(a);
 		if (relmq__adopt_could_read(a))
 			SAY(a,
-			    "- Recommended: stop the old job and add --by reading, which needs no trigger and no table lock.");
+			    "- Recommended: stop the old job and use --by reading, which needs no trigger and no table lock.");
 		print_subscribers(a);
 	}
 	mysql_free_result(res);

@@ -247,7 +247,7 @@ static void check_unique_keys(relmq__adoption *a)
 		name_hazard(a, !a->reads,
 		    relmq__adopt_text(a, "the unique key %s can refuse a row that is marked as sent, %s", key,
 		        a->reads ? "and that row then waits and holds its key"
-		                 : "and its INSERT then fails: change the key, or add `--by reading`"));
+		                 : "and its INSERT then fails: change the key, or use `--by reading`"));
 }
 
 /* Whether a row has a value that programs write for "no time": the column's constant default, 0, a zero date, the start

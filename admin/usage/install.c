@@ -46,8 +46,8 @@ const relmq__option relmq__usage_migrate_options[] = {
 };
 
 const relmq__option relmq__usage_adopt_options[] = {
-	{ "--by", "HOW", .help = "reading: relays read committed rows; default: triggers", .offer = RELMQ__OFFER_CHOICE,
-	    .choices = "reading triggers", .takes = RELMQ__TAKES_CHOICE },
+	{ "--by", "HOW", .help = "reading (recommended) or triggers; required for a new adoption",
+	    .offer = RELMQ__OFFER_CHOICE, .choices = "reading triggers", .takes = RELMQ__TAKES_CHOICE },
 	{ "--queue", "Q", .help = "send all messages to this queue", .offer = RELMQ__OFFER_QUEUE, .min = 1,
 	    .max = RELMQ__NAME_ARG_MAX },
 	{ "--exchange", "X", .help = "send to this exchange, by default with the type as routing key", .min = 1,

@@ -6,7 +6,7 @@ static const relmq__term examples[] = {
 	{ "relmq init mysql://app@127.0.0.1/shop", "write relmq.json" },
 	{ "relmq setup --config relmq.json", "create the tables, policies and queues" },
 	{ "relmq migrate --indexes needed", "update the tables, and drop the indexes that nothing needs" },
-	{ "relmq adopt shop.outbox --queue orders", "see how that table's rows would be sent" },
+	{ "relmq adopt shop.outbox --by reading --queue orders", "see how that table's rows would be sent" },
 	{ "relmq run --config relmq.json", "send and handle messages, and watch for problems" },
 	{ "relmq run --until-idle --timeout 10s", "in a test: handle all that is due, and end" },
 	{ "relmq run --until-idle --twice", "in a test: also repeat each call of a service, as a crash would" },

@@ -136,13 +136,11 @@ class Examples(Orders):
         self.run_example()
         self.assertLess(self.outbox_indexes(), before)
 
-    @example("relmq adopt shop.outbox --queue orders")
+    @example("relmq adopt shop.outbox --by reading --queue orders")
     def test_adopt(self):
-        trust = "log_bin_trust_function_creators"  # MySQL has a binary log by default, and the account lacks SUPER
-        self.addCleanup(self.sql, f"SET GLOBAL {trust} = {self.number(f'SELECT @@{trust}')}")
-        self.sql(f"SET GLOBAL {trust} = 1")
         self.set_up()
-        self.sql("CREATE TABLE outbox (id SERIAL PRIMARY KEY, payload JSON NOT NULL, sent_at DATETIME NULL);"
+        self.sql("CREATE TABLE outbox (id SERIAL PRIMARY KEY, event_id CHAR(36) NOT NULL DEFAULT 'e1' UNIQUE,"
+                 " payload JSON NOT NULL, sent_at DATETIME NULL);"
                  " INSERT INTO outbox (payload) VALUES ('{\"n\": 4711}')")
         self.adapt("shop.", f"{self.name}.")
         self.assertRegex(self.run_example(), "(?s)orders.*4711")

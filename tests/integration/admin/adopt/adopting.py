@@ -44,6 +44,9 @@ class Adopting(Case):
         return self.session(database=self.app, **options)
 
     def begin(self, table, *options, fail=""):
+        """By triggers, unless the options say otherwise."""
+        if "--by" not in options and "--undo" not in options:
+            options = ("--by", "triggers", *options)
         return self.start("relmq", "adopt", f"{self.app}.{table}", "--wait", "0s", *options, fail=fail,
                           stdout=subprocess.PIPE, stderr=subprocess.PIPE, encoding="utf-8")
 

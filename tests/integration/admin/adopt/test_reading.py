@@ -17,7 +17,7 @@ class Reading(Events):
 
     def test_the_committed_row_is_sent_and_a_reset_row_again(self):
         self.relay()
-        self.assertIn("Recommended: stop the old job and add --by reading", self.adopt("t", *Q))
+        self.assertIn("Recommended: stop the old job and use --by reading", self.adopt("t", *Q))
         self.assertIn("ADD INDEX (`status`)", self.adopt("t", *Q, *READING, *NEW_IDS))
         self.adopt("t", *Q, *READING, *NEW_IDS, "--yes")
         app = self.app_session(autocommit=False)

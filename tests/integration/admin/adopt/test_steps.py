@@ -119,7 +119,8 @@ class Steps(Adopting):
     def test_a_half_done_adoption_takes_no_other_mapping_and_no_undo(self):
         self.kill_at("created", "t", *Q)
         for options in (("--queue", "other"), ("--undo",)):
-            self.assertIn(f"relmq adopt {self.app}.t --queue q", self.adopt("t", *options, "--yes", status=1))
+            self.assertIn(f"relmq adopt {self.app}.t --by triggers --queue q",
+                          self.adopt("t", *options, "--yes", status=1))
         self.finish_as_status_says()
         self.assertIn("--undo", self.adopt("t", "--queue", "other", "--yes", status=1))
 

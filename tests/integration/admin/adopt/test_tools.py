@@ -19,7 +19,19 @@ class Tools(Events):
     def adopt_beside_the_outbox(self, *options):
         self.sql(f"CREATE TABLE {self.name}.near LIKE t")
         self.addCleanup(self.sql, f"DROP TABLE {self.name}.near")
-        self.call("relmq", "adopt", f"{self.name}.near", *Q, *options, "--wait", "0s", "--yes")
+        self.call("relmq", "adopt", f"{self.name}.near", *Q, *(options or ("--by", "triggers")),
+                  "--wait", "0s", "--yes")
+
+    def test_a_new_adoption_has_no_default_way(self):
+        adopt = "relmq", "adopt", f"{self.app}.t", *Q, "--wait", "0s"
+        for words in ("--yes",), (), ("--print", "sql"):
+            self.assertIn("say how to adopt", self.call(*adopt, *words, status=1))
+        self.assertEqual(self.triggers(), [])
+
+        self.call(*adopt, "--by", "triggers", "--yes")
+        self.call(*adopt, "--yes")  # as 0.7.0 has stored the command
+        self.write(1)
+        self.expect(1)
 
     def test_the_triggers_of_a_copy_never_feed_the_original(self):
         self.adopt("t", *Q, "--yes")
