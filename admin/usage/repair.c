@@ -154,6 +154,7 @@ const relmq__command relmq__usage_saga_commands[] = {
 static const relmq__option retire_options[] = {
 	{ "--to", "Q", .help = "first move all that waits to this queue", .offer = RELMQ__OFFER_QUEUE, .min = 1,
 	    .max = RELMQ__NAME_ARG_MAX },
+	{ "--force", .help = "with --to: also move messages behind newer ones of their keys, or to another database" },
 	{ "--discard", .help = "first delete, for good, its messages that wait in message_deferred" },
 	{ "--keep-queue", .help = "leave the work queue itself, which another program declares" },
 	{ "--partitions", .help = "remove only the partitions that the queue no longer uses" },

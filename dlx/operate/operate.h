@@ -133,7 +133,10 @@ typedef struct relmq__transfer {
 	bool shares_inbox;    /* it has the same name in message_inbox */
 	uint64_t moved, done; /* so far; done: left out, because they have taken effect or were dropped */
 	const relmq__settings *settings; /* if set and without a broker, messages are appended through `db` */
-	relmq__buf ids;                  /* private: of the batch in flight; the caller frees it */
+	/* If set, is asked before a message is sent that the new queue would run. A failure ends the move. */
+	relmq_code (*check)(void *arg, const relmq__msg *m, relmq__error *err);
+	void *arg;
+	relmq__buf ids; /* private: of the batch in flight; the caller frees it */
 } relmq__transfer;
 
 [[nodiscard]] relmq_code relmq__transfer_deferred(relmq__transfer *t, const char *to, relmq__error *err);

@@ -104,6 +104,8 @@ static relmq_code send_on(
 	relmq_code code = has_id && !r->parks ? find_effect(t, m, &done, err) : RELMQ_OK;
 	if (code == RELMQ_OK && done == 0 && has_id)
 		code = find_drop(t, m, last_copy_us, to, r->parks, &done, err);
+	if (code == RELMQ_OK && done == 0 && !r->parks && t->check != NULL)
+		code = t->check(t->arg, m, err);
 
 	if (code == RELMQ_OK && done == 0 && has_id)
 		relmq__list_bytes(&t->ids, m->props.message_id.bytes, m->props.message_id.len);

@@ -18,6 +18,7 @@ typedef struct relmq__remover {
 	const relmq__settings *settings;
 	bool changes; /* false: a dry run */
 	bool retires; /* false: the outbox is removed too */
+	bool forces;  /* moves messages although that may reorder or repeat their effects */
 	relmq__db db;
 	relmq__conn conn;
 	relmq__management api; /* api.broker is NULL without rabbitmq.management_url */

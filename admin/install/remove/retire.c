@@ -4,7 +4,7 @@
 
 #include "admin/admin.h"
 #include "admin/audit/recover/count.h"
-#include "admin/install/remove/remove.h"
+#include "admin/install/remove/order.h"
 #include "base/error.h"
 #include "dlx/operate/operate.h"
 #include "outbox/edit.h"
@@ -19,15 +19,18 @@ enum { QUEUE_BYTES_MAX = RELMQ__QUEUE_NAME_SIZE - sizeof(".parked") };
 
 /* Moves all waiting messages to `to`, the oldest of a key first. r->conn is closed first, because the move needs two
  * connections of its own, and the broker may limit their number. */
-static relmq_code move(relmq__remover *r, const relmq__inventory *inventory, const char *to, const char *parking)
+static relmq_code move(relmq__remover *r, const relmq__inventory *inventory, relmq__heir *heir, const char *parking)
 {
+	const char *to = inventory->heir;
 	relmq__transfer t = { .broker = &r->settings->rabbitmq,
 		.db = &r->db,
 		.inbox = inventory->inbox,
 		.heir = to,
 		.shares_inbox =
 		    !inventory->only_rows && inventory->sharer != NULL && strcmp(inventory->sharer, to) == 0,
-		.settings = r->settings };
+		.settings = r->settings,
+		.check = r->forces ? NULL : relmq__heir_check_order,
+		.arg = heir };
 	bool has_index = false; /* `relmq setup` makes it where sent rows are kept */
 
 	relmq__conn_close(&r->conn, true);
@@ -110,9 +113,29 @@ static const char *other_remedy(const relmq__inventory *inventory)
 	return "";
 }
 
+/* Refuses a queue of another database, whose inbox relmq can neither read nor tell what the retired queue has done. */
+static relmq_code read_heir(relmq__remover *r, const relmq__inventory *inventory, relmq__heir *heir)
+{
+	relmq__inventory of_heir = { .queue = inventory->heir };
+	relmq_code code = relmq__inventory_take(r, &of_heir);
+	if (code != RELMQ_OK)
+		return code;
+
+	bool is_named = relmq__queue_rows_find(&r->rows, of_heir.queue) != NULL ||
+	    relmq__settings_dlx(r->settings, of_heir.queue) != NULL;
+	if (is_named && (!of_heir.only_rows || r->settings->broker == RELMQ__BROKER_NONE))
+		return relmq__heir_read(heir, r, inventory, &of_heir);
+
+	return relmq__fail(&r->err, RELMQ_EINVAL, 0,
+	    "another database consumes %s, where a copy of a handled message would take effect again, and a key's order"
+	    " can break: let a consumer finish the messages of %s, or add --force",
+	    of_heir.queue, inventory->queue);
+}
+
 static relmq_code empty(relmq__remover *r, relmq__inventory *inventory, const char *to)
 {
 	char parking[RELMQ__QUEUE_NAME_SIZE];
+	[[gnu::cleanup(relmq__heir_free)]] relmq__heir heir = { 0 };
 
 	if (to == NULL)
 		return relmq__fail(&r->err, RELMQ_EINVAL, 0,
@@ -122,10 +145,12 @@ static relmq_code empty(relmq__remover *r, relmq__inventory *inventory, const ch
 
 	relmq__ladder_parked_name(parking, to);
 	relmq_code code = check_target(r, inventory, to, parking);
+	if (code == RELMQ_OK && !r->forces)
+		code = read_heir(r, inventory, &heir);
 
 	/* The consumers of a shared name purge old ids again once this queue is unbound, so its old copies go first. */
 	if (code == RELMQ_OK && r->changes && inventory->sharer != NULL) {
-		code = move(r, inventory, to, parking);
+		code = move(r, inventory, &heir, parking);
 		if (code == RELMQ_OK)
 			code = relmq__inventory_take(r, inventory);
 	}
@@ -133,15 +158,16 @@ static relmq_code empty(relmq__remover *r, relmq__inventory *inventory, const ch
 	if (code == RELMQ_OK)
 		code = relmq__inventory_unbind(r, inventory);
 	if (code == RELMQ_OK && !r->changes)
-		(void) printf(
-		    "would move %lld message(s) to %s, behind those that it has\n", (long long) inventory->waiting, to);
+		(void) printf("would move %lld message(s) to %s, behind those that it has%s\n",
+		    (long long) inventory->waiting, to,
+		    r->forces ? "" : ", but stop at one that a newer message of its key may have overtaken");
 
 	if (code != RELMQ_OK || !r->changes)
 		return code;
 
 	code = relmq__inventory_take(r, inventory); /* again, with the events that came before the unbinding */
 	if (code == RELMQ_OK)
-		code = move(r, inventory, to, parking);
+		code = move(r, inventory, &heir, parking);
 	if (code == RELMQ_OK)
 		code = relmq__inventory_take(r, inventory);
 
@@ -324,6 +350,9 @@ int relmq__admin_retire(const relmq__settings *s, const relmq__args *a)
 	if ((to != NULL) + discards + trims > 1)
 		return relmq__program_misuse("queue retire: give only one of --to, --discard and --partitions");
 
+	if (to == NULL && relmq__args_has(a, "--force"))
+		return relmq__program_misuse("queue retire: --force needs --to");
+
 	bool named = relmq__settings_dlx(s, inventory.queue) != NULL;
 	for (size_t i = 0; i < s->saga_count; i++)
 		named = named || relmq__settings_saga_names(&s->sagas[i], inventory.queue);
@@ -331,7 +360,10 @@ int relmq__admin_retire(const relmq__settings *s, const relmq__args *a)
 		return relmq__program_fail(
 		    "queue retire: the configuration still names %s: remove it there first", inventory.queue);
 
-	relmq__remover r = { .settings = s, .changes = relmq__args_has(a, "--yes"), .retires = true };
+	relmq__remover r = { .settings = s,
+		.changes = relmq__args_has(a, "--yes"),
+		.retires = true,
+		.forces = relmq__args_has(a, "--force") };
 	relmq_code code = relmq__remover_open(&r);
 	return relmq__remover_close(
 	    &r, "queue retire", code == RELMQ_OK ? retire(&r, &inventory, discards, trims) : code);

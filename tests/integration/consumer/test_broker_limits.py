@@ -160,7 +160,7 @@ class ConsumersOfAChannel(Limited):
         self.limit("consumer_max_per_channel", 1)
         self.stop(self.backlog(100))
         del self.config["consumer"]["queues"][1], self.config["dlx"]["queues"][1]
-        self.call("relmq", "queue", "retire", "q1", "--to", "q0", "--yes")
+        self.call("relmq", "queue", "retire", "q1", "--to", "q0", "--yes", "--force")
         self.start("relmq-consumer")
         self.all_take_effect_in_order()
 

@@ -17,7 +17,8 @@ class Transfer(Case):
         self.broker, self.statements = intercept(self, "rabbitmq"), intercept(self, "mysql")
 
     def retire(self, status=0):
-        said = self.call("relmq", "queue", "retire", "orders", "--to", "sales", "--yes", status=status)
+        """The database does not know sales, so the command needs --force."""
+        said = self.call("relmq", "queue", "retire", "orders", "--to", "sales", "--yes", "--force", status=status)
         self.assertTrue(self.broker.used_up() and self.statements.used_up(), said)
         return said
 
@@ -67,7 +68,7 @@ class Transfer(Case):
         self.publish("a")
         for n in itertools.count(1):
             self.broker.at("connection.open|queue.declare", cut, nth=n)
-            self.call("relmq", "queue", "retire", "orders", "--to", "sales", "--yes", status=(0, 1))
+            self.call("relmq", "queue", "retire", "orders", "--to", "sales", "--yes", "--force", status=(0, 1))
             if arrived := self.get("sales"):
                 break
             self.still_queued("a")

@@ -37,7 +37,7 @@ def move(it: Installation) -> None:
     rename(it)
     del it.accepted["stranded"]
     it.await_sent()
-    it.shop.tool("relmq", "queue", "retire", "orders", "--to", "sales", "--yes")
+    it.shop.tool("relmq", "queue", "retire", "orders", "--to", "sales", "--yes", "--force")
 
 
 def retire(it: Installation) -> None:

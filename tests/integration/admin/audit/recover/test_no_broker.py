@@ -35,7 +35,8 @@ class NoBroker(Shop):
         self.assertIn("would move 122 message(s)", self.relmq(*retire))
         self.assertEqual(self.count("message_deferred WHERE consumer = 'orders'"), 120)
         self.relmq(*retire, "--yes", fail="transfer.confirmed=kill@2", status=KILLED)
-        self.relmq(*retire, "--yes")
+        self.refused("sales has got messages with a key", *retire, "--yes")
+        self.relmq(*retire, "--yes", "--force")
         self.assertEqual(self.sql("SELECT queue FROM relmq_layout; SELECT queue FROM message_parked;"
                                   " SELECT queue FROM relmq_binding").split(), ["sales", "sales"])
         process = self.start("relmq", "run")

@@ -34,7 +34,8 @@ class Removing(Shop):
         self.relmq(*retire, fail="transfer.confirmed=kill@2", status=KILLED)
         self.assertEqual(self.count("message_deferred"), 11)
         self.assertEqual(self.count("message_deferred WHERE business_key = 'held' AND next_attempt_at IS NOT NULL"), 1)
-        self.relmq(*retire, fail="remove.queue_deleted=kill@2", status=KILLED)
+        self.refused("sales has messages of its own", *retire)
+        self.relmq(*retire, "--force", fail="remove.queue_deleted=kill@2", status=KILLED)
         self.relmq(*retire)
         self.assertNotIn("orders", self.at_broker())
         self.assertEqual(self.sql("SELECT queue FROM relmq_layout"), "sales")
@@ -73,6 +74,51 @@ class Removing(Shop):
         self.refused("message_parked cannot move", "queue", "retire", "orders", "--to", "theirs", "--yes")
         self.relmq("queue", "retire", "orders", "--to", "sales", "--yes")
         self.assertEqual(self.sql("SELECT queue FROM message_parked"), "sales")
+
+    def send_to_sales(self, number, key):
+        relay = self.start("relmq-publisher")
+        self.sql("INSERT INTO message_outbox (routing_key, business_key, payload) VALUES ('sales', %s, %s)",
+                 key, f'{{"n": {number}}}')
+        self.until_count("message_outbox WHERE status <> 1", 0)
+        self.stop(relay)
+
+    def expect_no_move_behind_a_newer_message(self, **keys):
+        retire = "queue", "retire", "orders", "--to", "sales", "--yes"
+        self.send([1], key="anna")
+        self.use("sales", **keys)
+        self.send_to_sales(2, "anna")
+        self.refused("sales has messages of its own", *retire)
+        self.consume_until("effects", 1)
+        self.refused("sales has got messages with a key of those that wait", *retire)
+
+        self.relmq(*retire, "--force")
+        self.consume_until("effects", 2)
+
+    def test_no_message_moves_behind_a_newer_one_of_its_key(self):
+        self.expect_no_move_behind_a_newer_message()
+
+    def test_nor_in_a_rename(self):
+        self.expect_no_move_behind_a_newer_message(name="orders")
+
+    def test_other_keys_and_older_messages_are_no_obstacle(self):
+        self.use("sales")
+        self.send_to_sales(1, "anna")
+        self.consume_until("effects", 1)
+        self.send([2, 3], key="anna")
+        self.send_to_sales(4, "bert")
+        self.consume_until("effects", 2)
+        self.relmq("queue", "retire", "orders", "--to", "sales", "--yes")
+        self.consume_until("effects", 4)
+
+    def test_a_move_to_another_databases_queue_needs_force(self):
+        self.send([1])
+        self.use("sales")
+        for queue in "theirs", "theirs.parked":
+            manage("PUT", f"queues/{self.name}/{queue}", {"durable": True})
+        retire = "queue", "retire", "orders", "--to", "theirs"
+        self.refused("another database consumes theirs", *retire)
+        self.refused("another database consumes theirs", *retire, "--yes")
+        self.assertIn("moved 1 message(s)", self.relmq(*retire, "--yes", "--force"))
 
     def test_a_message_in_the_last_moment_is_a_loss(self):
         self.use("sales")
