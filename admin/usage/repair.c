@@ -190,6 +190,8 @@ const relmq__option relmq__usage_erase_options[] = {
 	{ "--all-queues", NULL,
 	    .help = "the key means the same in all queues; a key that occurs in several "
 	            "needs this or --queue" },
+	{ "--wait", "DURATION", .help = "for the messages that RabbitMQ's work queues have now; default: 1m",
+	    .takes = RELMQ__TAKES_DURATION },
 	RELMQ__YES_OPTION,
 	RELMQ__WHY_OPTION,
 	{ 0 },

@@ -40,6 +40,10 @@ typedef struct relmq__round {
 [[nodiscard]] relmq_code relmq__audit_tell(
     const relmq__snapshot *s, const relmq__seen_queue *q, int64_t emptied_ago_us, relmq__buf *out, relmq__error *err);
 
+/** Why RabbitMQ or a consumer may still have a message that the queue got before `time_us`, by the database's clock;
+ *  NULL: neither has. Needs no audit, and does no I/O. The text is borrowed from the snapshot. */
+const char *relmq__queue_may_have_older(const relmq__snapshot *s, const relmq__seen_queue *q, int64_t time_us);
+
 /** Begins the audit of a queue at the present time, unless it has begun. */
 [[nodiscard]] relmq_code relmq__audit_begin(relmq__db *db, const char *queue, const char *inbox, relmq__error *err);
 /** Records the type of an exchange; "" if it is not known. */

@@ -100,6 +100,41 @@ static const char *find_in_broker(const relmq__snapshot *s, const relmq__seen_qu
 	return obstacle;
 }
 
+static bool is_unused(const relmq__broker_queue *b)
+{
+	return b->state == RELMQ__QUEUE_MISSING ||
+	    (b->state == RELMQ__QUEUE_COUNTED && b->ready == 0 && b->consumers == 0);
+}
+
+/* The watermark does not cover the messages of other publishers, which have no time of writing. */
+static bool has_undated_delivery(const relmq__snapshot *s, const relmq__seen_queue *q)
+{
+	for (size_t i = 0; i < s->consumers.process_count; i++) {
+		const relmq__process_report *p = &s->consumers.processes[i];
+		if (p->live && strcmp(p->queue, q->name) == 0 && p->report.wants.unacked_count > 0 &&
+		    p->report.unacked.oldest_us == 0)
+			return true;
+	}
+	return false;
+}
+
+const char *relmq__queue_may_have_older(const relmq__snapshot *s, const relmq__seen_queue *q, int64_t time_us)
+{
+	relmq__watermark watermark = { 0 };
+	bool is_empty = s->broker.known && s->layouts.known && is_unused(&q->work);
+	for (unsigned i = 0; i < q->partition_count; i++)
+		is_empty = is_empty && is_unused(&q->partitions[i].queue);
+	if (is_empty)
+		return NULL;
+
+	const char *obstacle = s->reports.known ? find_in_broker(s, q, &watermark) : s->reports.why;
+	if (obstacle != NULL)
+		return obstacle;
+	if (watermark.at_us < time_us + RELMQ__AUDIT_LAG_US || has_undated_delivery(s, q))
+		return "its consumers have not reported that they are through";
+	return NULL;
+}
+
 /* Finds why the sent rows or the inbox are incomplete, so that no later look can account for this time. */
 static const char *find_gap(const relmq__snapshot *s, const relmq__seen_queue *q)
 {

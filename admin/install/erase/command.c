@@ -14,14 +14,14 @@
 enum {
 	LOCK_WAIT_S = 1, /* short, because a statement that waits holds the rows before, which others may need */
 	ROUNDS = 3,
-	PAUSE_MS = 1000 /* between two rounds, for the handlers that run */
+	PAUSE_MS = 1000, /* between two rounds, for the handlers that run */
+	WAIT_MS = 60000  /* the default of --wait */
 };
 
 #define WORDS(constant, words) words,
 static const char *const place_words[] = { RELMQ__ERASE_STORE_LIST(WORDS) };
 
 static const char in_broker[] =
-    "  messages in a work queue or a partition: they are still handled, so run this again when they are through\n"
     "  messages that get the key only by the key_from of another configuration file: run this with that file\n";
 static const char elsewhere[] = "  the databases of other services: run this for each\n"
                                 "  your own tables, also an adopted one: erase them again last, because a handler may"
@@ -119,6 +119,13 @@ static relmq_code check_complete(const relmq__erasure *e, relmq__error *err)
 	    (unsigned long long) e->left);
 }
 
+/* A message that was in a work queue may have been parked or deferred since, so more rounds follow the wait. */
+static relmq_code erase_after_work_queues(relmq__erasure *e, int64_t wait_ms, relmq__error *err)
+{
+	relmq_code code = relmq__erase_await_work_queues(e, wait_ms, err);
+	return code == RELMQ_OK ? run_rounds(e, err) : code;
+}
+
 static void print_counts(const relmq__erasure *e, const relmq__settings *s, bool is_whole)
 {
 	uint64_t all = 0;
@@ -142,6 +149,9 @@ static void print_counts(const relmq__erasure *e, const relmq__settings *s, bool
 	if (all + e->left == 0)
 		(void) printf(
 		    "nothing was found of this key%s\n", e->scope.queues.count > 0 ? " for the named queues" : "");
+
+	if (!e->changes && s->broker != RELMQ__BROKER_NONE)
+		(void) printf("would wait until the messages that are in a work queue now have been handled\n");
 
 	(void) printf("This command keeps ids and the key itself, and does not reach:\n%s%s",
 	    s->broker != RELMQ__BROKER_NONE ? in_broker : "", elsewhere);
@@ -206,6 +216,10 @@ int relmq__admin_erase(const relmq__settings *s, const relmq__args *a)
 		code = relmq__scope_read(&e, s, a, &err);
 	if (code == RELMQ_OK)
 		code = run_rounds(&e, &err);
+
+	bool is_erased = code == RELMQ_OK && e.changes && e.left == 0 && e.unread.code == RELMQ_OK;
+	if (is_erased && s->broker != RELMQ__BROKER_NONE)
+		code = erase_after_work_queues(&e, relmq__args_number(a, "--wait", WAIT_MS), &err);
 
 	print_counts(&e, s, code == RELMQ_OK);
 	int status = end(&e, &action, code == RELMQ_OK ? check_complete(&e, &err) : code, &err);

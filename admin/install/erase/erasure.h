@@ -165,4 +165,8 @@ void relmq__scope_note(relmq__erasure *e, const char *queue);
 [[nodiscard]] relmq_code relmq__erase_remove(relmq__erasure *e, relmq__error *err);
 [[nodiscard]] relmq_code relmq__erase_sagas(relmq__erasure *e, relmq__error *err);
 
+/** Waits until no work queue of the scope can have a message that it has now, in RabbitMQ or in a consumer.
+ *  @retval RELMQ_ETIMEDOUT one still can after `wait_ms` */
+[[nodiscard]] relmq_code relmq__erase_await_work_queues(relmq__erasure *e, int64_t wait_ms, relmq__error *err);
+
 #endif

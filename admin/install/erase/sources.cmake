@@ -6,4 +6,5 @@ list(APPEND relmq_admin_sources
     admin/install/erase/quotes.c
     admin/install/erase/remove.c
     admin/install/erase/sagas.c
-    admin/install/erase/scope.c)
+    admin/install/erase/scope.c
+    admin/install/erase/work_queues.c)

@@ -325,8 +325,13 @@ class Play:
             return False
         self.place.contents.clear()
         for service in self.services.values():
-            command = f"relmq erase --key {key} --all-queues --yes"
-            if service.shell(command, (0, 1))[0] != 0:  # the manual: run it again
+            # The sequence decides when a work queue is consumed, so the command must not wait for that.
+            command = f"relmq erase --key {key} --all-queues --wait 0s --yes"
+            for _ in range(2):  # the manual: run it again
+                status, said = service.shell(command, (0, 1))
+                if status == 0 or "may still have messages of the key" in said:
+                    break
+            else:
                 service.shell(command)
         self.model.erase(key)
         return True

@@ -146,7 +146,7 @@ class Events(Subscribers):
         self.relay_all()
         self.purge("mails")
         self.assertIn("sends 1 ", self.relmq("resend", "--queue", "mails", "--yes"))
-        self.relmq("erase", "--key", "anna", "--all-queues", "--yes")
+        self.refused("queue orders may still have", "erase", "--key", "anna", "--all-queues", "--yes", "--wait", "0s")
         self.assertEqual(self.count("message_outbox"), 0)
 
     def test_a_guess_at_an_exchange_sends_nothing(self):

@@ -52,7 +52,7 @@ class Customers(Case):
         return self.call("relmq", *words, **options)
 
     def erase(self, key="anna", *words, **options):
-        return self.relmq("erase", "--key", key, "--yes", *words, **options)
+        return self.relmq("erase", "--key", key, "--yes", *words, **{"fail": "audit.lag_ms=400"} | options)
 
     def write(self, msg_id, then="done", queue="orders", customer=None, **columns):
         """By default the id's first word is the customer, and the business key."""

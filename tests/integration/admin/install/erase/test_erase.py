@@ -296,6 +296,39 @@ class WithBroker(Erase, Customers):
         self.erase()
         self.assertEqual(self.data_of("anna"), [])
 
+    def fill_work_queue(self):
+        self.set_up(orders={"partitions": 2})
+        relay = self.start("relmq-publisher")
+        self.write("anna.1")
+        self.write("anna.2", "reject")
+        self.until_sql("SELECT COUNT(*) FROM message_outbox WHERE status = 1", 2)
+        self.stop(relay)
+
+    def test_no_success_while_a_work_queue_may_have_the_key(self):
+        self.fill_work_queue()
+        self.assertIn("queue orders may still have messages of the key", self.erase("anna", "--wait", "0s", status=1))
+        self.erase("anna", "--queue", "held", "--wait", "0s")
+
+        erase = self.start("relmq", "erase", "--key", "anna", "--yes")
+        consumer = self.start("relmq-consumer")
+        self.until(lambda: erase.poll() is not None, within_s=70)
+        self.ends(erase)
+        self.assertEqual((self.handled(), self.data_of("anna")), (["anna.1", "anna.2"], []))
+        self.stop(consumer)
+
+    def test_nor_while_a_consumer_has_it_behind_another_message(self):
+        self.set_up(orders={"key_from": "queue"})
+        daemon = self.start("relmq", "run")
+        self.write("bert.1", "hang")
+        self.until(self.handled, ["bert.1"])
+        self.write("anna.1")
+        self.until_sql("SELECT COUNT(*) FROM message_outbox WHERE status = 1", 2)
+        self.erase("anna", "--wait", "2s", status=1)
+        (self.folder / "fail").touch()
+        self.erase("anna")
+        self.assertEqual(self.data_of("anna"), [])
+        self.stop(daemon)
+
     def test_the_key_from_of_another_file_is_named_as_not_reached(self):
         self.set_up()
         self.assertIn("key_from of another configuration file", self.erase())
