@@ -9,6 +9,7 @@
 #include "admin/install/setup/broker.h"
 #include "admin/install/setup/tables.h"
 #include "admin/shell.h"
+#include "base/error.h"
 #include "base/shipped.h"
 #include "outbox/indexes.h"
 #include "program/program.h"
@@ -68,19 +69,30 @@ static relmq_code index_for_audit(relmq__db *db, relmq__error *err)
 	return code;
 }
 
-/* If the settings cannot be read, `relmq status` says that they are not known. */
-static void warn_of_unsafe_settings(relmq__db *db)
+/* Comes after the tables, in which a person's acknowledgement is kept, and before the queues, so that no message flows
+ * in a new installation. */
+static relmq_code refuse_unsafe_settings(relmq__db *db, relmq__error *err)
 {
 	relmq__unsafe_settings all;
-	relmq__error ignored = {};
+	size_t count = 0;
 	if (db->read_only)
-		return;
-	if (relmq__unsafe_settings_read(db, &all, &ignored) != RELMQ_OK)
-		return;
-	for (const relmq__unsafe_setting *s = all.items; s < all.items + all.count; s++)
-		if (!s->is_acknowledged)
-			(void) relmq__program_fail("setup: warning: the database has %s: " RELMQ__UNSAFE_SETTING,
-			    s->subject, s->risk, s->remedy, s->subject);
+		return RELMQ_OK;
+
+	relmq_code code = relmq__unsafe_settings_read(db, &all, err);
+	(void) fflush(stdout);
+	for (const relmq__unsafe_setting *s = all.items; s < all.items + all.count; s++) {
+		if (s->is_acknowledged)
+			continue;
+		(void) relmq__program_fail(
+		    "setup: the database has %s: " RELMQ__UNSAFE_SETTING, s->subject, s->risk, s->remedy, s->subject);
+		count++;
+	}
+
+	if (count == 0)
+		return code;
+	return relmq__fail(err, RELMQ_EINVAL, 0,
+	    "the queues are not set up, because a crash of the database could lose messages: change or accept the"
+	    " setting(s) above, and run this again");
 }
 
 static int set_up_tables(const relmq__settings *s, bool changes, bool as_sql)
@@ -99,7 +111,7 @@ static int set_up_tables(const relmq__settings *s, bool changes, bool as_sql)
 	if (code == RELMQ_OK && changes && s->audit)
 		code = index_for_audit(&db, &err);
 	if (code == RELMQ_OK && !as_sql)
-		warn_of_unsafe_settings(&db);
+		code = refuse_unsafe_settings(&db, &err);
 
 	return relmq__tables_close(&db, "setup", &s->mysql, code, &err);
 }

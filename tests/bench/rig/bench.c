@@ -127,10 +127,13 @@ void bench_fresh_queue(bench *b, bool by_dlx)
 	type.value.value.bytes = amqp_cstring_bytes("quorum");
 	bench_connect(b, &mq, "bench");
 	(void) amqp_queue_delete(mq.state, RELMQ__CHANNEL, amqp_cstring_bytes(BENCH_QUEUE), 0, 0);
-	if (by_dlx)
+	if (by_dlx) {
+		if (bench_number(b, "SELECT @@log_bin AND @@sync_binlog = 0")) /* as run.sh has it for the doorbell */
+			(void) bench_run(b, "relmq", (char *[]){ "acknowledge", "--setting", "sync_binlog=0", NULL });
 		(void) bench_run(b, "relmq", (char *[]){ "setup", NULL });
-	else
+	} else {
 		must(relmq__queue_declare(&mq, BENCH_QUEUE, (amqp_table_t){ 1, &type }, &err), &err);
+	}
 	relmq__conn_close(&mq, true);
 }
 

@@ -31,9 +31,9 @@ class Deploys(Shop):
     def test_the_server_does_not_flush_each_commit(self):
         before = self.number("SELECT @@GLOBAL.innodb_flush_log_at_trx_commit")
         self.addCleanup(self.sql, f"SET GLOBAL innodb_flush_log_at_trx_commit = {before}")
-        self.sql("SET GLOBAL innodb_flush_log_at_trx_commit = 2")
-
         self.deploy()
+
+        self.sql("SET GLOBAL innodb_flush_log_at_trx_commit = 2")  # today, setup would refuse it
         self.operate(LAST_STEP, 1)
 
     @procedure

@@ -1,10 +1,10 @@
-"""Setup and status name each setting of the server with which a crash loses commits, until a person accepts it."""
+"""Setup refuses, and status names, each setting with which a crash loses commits, until a person accepts it."""
 
 import json
 import re
 
 from tests.integration.admin.audit.recover.shop import Shop
-from tests.rig import ENV, stack
+from tests.rig import ENV, manage, stack
 
 FLUSH = "innodb_flush_log_at_trx_commit"
 
@@ -26,14 +26,15 @@ class UnsafeSettings(Shop):
         said = json.loads(self.relmq("status", "setting-unsafe", "--json", status=(0, 1)))
         self.assertEqual(said["not_known"], [])
         found = {problem["subject"]: problem["sentence"] for problem in said["problems"]}
-        self.assertEqual(re.findall(r"warning: the database has (\S+):", self.relmq("setup")), list(found))
+        self.assertEqual(re.findall(r"the database has (\S+):", self.relmq("setup", status=int(bool(found)))),
+                         list(found))
         return found
 
     def test_an_acknowledgement_is_for_one_value(self):
         self.assertEqual(self.unsafe(), {})
         self.set_global(FLUSH, 2)
         self.assertIn("a power cut", self.unsafe()[f"{FLUSH}=2"])
-        self.assertIn(f"{FLUSH}=2", self.relmq("setup", "--dry-run"))
+        self.assertIn(f"{FLUSH}=2", self.relmq("setup", "--dry-run", status=1))
         self.assertNotIn(FLUSH, self.relmq("setup", "--print", "sql"))
         self.assertIn("no loss to acknowledge", self.relmq("acknowledge"))
         self.refused("has no unsafe setting", "acknowledge", "--setting", f"{FLUSH}=0")
@@ -51,6 +52,17 @@ class UnsafeSettings(Shop):
         self.set_global(FLUSH, 0)
         self.assertIn("any crash of the server", self.unsafe()[f"{FLUSH}=0"])
         self.assertNotIn("acknowledged: ", self.relmq("status"))
+
+    def test_a_new_installation_gets_no_queue_until_a_person_accepts_the_setting(self):
+        self.set_global(FLUSH, 2)
+        self.create_database(self.name + "_new")
+        self.configure(mysql={"database": self.name + "_new"}, dlx={"queues": [{"queue": "new"}]},
+                       consumer={"queues": []})
+        self.refused("the queues are not set up", "setup")
+        self.assertEqual([queue for queue in manage("GET", f"queues/{self.name}") if queue["name"] == "new"], [])
+
+        self.relmq("acknowledge", "--setting", f"{FLUSH}=2")
+        self.assertIn("queue new", self.relmq("setup"))
 
     def test_it_fails_a_deploy(self):
         self.set_global(FLUSH, 2)
