@@ -142,6 +142,9 @@ static const relmq__migration additions[] = {
 	{ 37, "0037_overtaking.sql", (const char[]){
 #embed "additions/0037_overtaking.sql" suffix(, 0)
 	} },
+	{ 38, "0038_ticket_place.sql", (const char[]){
+#embed "additions/0038_ticket_place.sql" suffix(, 0)
+	} },
 };
 /* clang-format on */
 

@@ -892,6 +892,9 @@ CREATE TABLE IF NOT EXISTS relmq_problem (
 	url_after DATETIME(3) NULL,
 	-- A unique key on closed_at would allow two open tickets, because NULL never equals NULL.
 	is_open TINYINT GENERATED ALWAYS AS (IF(closed_at IS NULL, 1, NULL)) STORED,
+	-- The database and its server when the ticket was made. It is part of the alerts' key in PagerDuty and
+	-- Alertmanager. NULL or empty: the key has no such part.
+	place VARBINARY(255) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	PRIMARY KEY (id),
 	UNIQUE KEY open_once (name, subject, is_open),
 	KEY closed (closed_at),

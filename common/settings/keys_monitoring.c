@@ -13,8 +13,8 @@ const relmq__config_key relmq__alerts_keys[] = {
 	{ "retention", DURATION(alerts_settings, retention_ms), .fallback = "30d", .min = MINUTE, .max = 3650 * DAY,
 	    .help = "How long closed tickets and their unsent alerts are kept" },
 	{ "installation", TEXT(alerts_settings, installation), .fallback = "", .max = 100,
-	    .help = "Name of this installation in alerts, such as staging. Without it, installations with the same "
-	            "database name resolve each other's alerts" },
+	    .help = "Name of this installation in alerts, such as staging. Without it, PagerDuty and "
+	            "Alertmanager tell installations apart by their database servers" },
 	{ "command", LIST(alerts_settings, command, char **, command_count), .max = 256, .sub = &relmq__word_item,
 	    .help = "Program and arguments to run for each alert, without a shell. The program reads the alert as "
 	            "JSON on standard input. Exit status 0 means that the alert is delivered" },

@@ -32,7 +32,7 @@ set(since_0_7 ${since_0_6} once_per on_park procedures)
 
 # What was made for the last release, and the upgrade from it.
 set(last rolling.Shop rolling.SharedKeys rolling.SharedKeysWithoutBroker rolling.SharedShards confirmation
-    tiers.Tiers commands config variables examples first_steps headers embedded cxx watching.Routes)
+    tiers.Tiers commands config variables examples first_steps headers embedded cxx watching.Routes watching.Keys)
 foreach(subject audit backups bindings change_over deploys outbox page parked queues resend sagas virtual_hosts waiting)
   list(APPEND last operators.${subject})
 endforeach()

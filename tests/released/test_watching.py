@@ -2,6 +2,7 @@
 
 import json
 import re
+from http.server import BaseHTTPRequestHandler
 
 from tests.rig import ENV
 
@@ -65,6 +66,62 @@ class Routes(Watching):
         for path in PATHS:
             self.expect_alike(lambda serve: [{path: list(self.ask(serve, path)[:2])}], (old, new))
         self.expect_alike(lambda serve: documents(self.ask(serve, "/health")[2]), (old, new), "since|sentence")
+
+
+class PagerDuty(BaseHTTPRequestHandler):
+    def do_POST(self):
+        event = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        if event["event_action"] == "resolve":
+            self.server.open.pop(event["dedup_key"], None)
+        else:
+            self.server.open[event["dedup_key"]] = event["payload"]["class"]
+
+        answer = b'{"status": "success"}'
+        self.send_response(202)
+        self.send_header("Content-Length", str(len(answer)))
+        self.end_headers()
+        self.wfile.write(answer)
+
+    def log_message(self, *_):
+        pass
+
+
+class Keys(Watching):
+    """An alert is closed under the key with which it was opened, whichever release does either."""
+
+    def prepare(self):
+        super().prepare()
+        self.web = self.http_server(PagerDuty)
+        self.web.open = {}
+        self.env["no_proxy"] = "*"
+        (self.folder / "key").write_text("a" * 32)
+        self.configure(alerts={"url": self.web.url, "format": "pagerduty", "secret_file": "key"})
+
+    def until_open(self, count):
+        self.until(lambda: list(self.web.open.values()).count("no-relay"), count)
+
+    def test_today_closes_an_alert_of_the_release(self):
+        self.send("work", "a", '"done"')
+        old = self.watch(OLD)
+        self.until_open(1)
+        self.stop(old)
+        self.upgrade()
+        self.daemons(NEW)
+        self.watch(NEW)
+        self.until_open(0)
+
+    def test_a_ticket_has_no_place_while_the_release_watches(self):
+        self.upgrade()
+        self.watch(OLD)
+        self.until_sql("SELECT COUNT(report) FROM relmq_watch", 1)
+        new = self.watch(NEW)
+        self.until_sql("SELECT COUNT(report) FROM relmq_watch", 2)
+        self.send("work", "a", '"done"')
+        self.until_open(1)
+        self.assertEqual(self.number("SELECT COUNT(*) FROM relmq_problem WHERE place <> ''"), 0)
+        self.stop(new)
+        self.daemons(NEW)
+        self.until_open(0)
 
 
 class Tickets(Watching):

@@ -15,11 +15,13 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/host.h"
 #include "base/log.h"
 #include "base/loops.h"
 #include "base/minmax.h"
 #include "base/thread.h"
 #include "program/reload.h"
+#include "records/homes/home.h"
 
 enum {
 	DATABASE_MS = 5000, /* a database that is silent for longer must not delay alerts */
@@ -31,7 +33,8 @@ enum {
 	QUIET_MS = 60000,
 	PURGE_MS = 60000,
 	CLOSINGS_FOR_MS = 300000, /* Alertmanager's manual asks clients to repeat a closing for so long */
-	CLOSINGS_EVERY_MS = 20000
+	CLOSINGS_EVERY_MS = 20000,
+	PLACE_ADDITION = 38
 };
 
 typedef struct inspection {
@@ -39,6 +42,7 @@ typedef struct inspection {
 	int64_t at_ms, previous_ms; /* when this and the previous inspection ran; monotonic */
 	int64_t clock_ms;           /* the snapshot's time, since 1970 */
 	bool writable, fresh;
+	bool has_older; /* the tables, or an instance that runs, know no ticket's place */
 } inspection;
 
 /* One message for one recipient. While SENDING, the sender's thread owns `message`, `accepted` and `why`. */
@@ -76,8 +80,10 @@ struct relmq__alerts {
 	sender senders[RELMQ__RECIPIENTS];
 	relmq__mysql_settings mysql;
 	relmq__db db;
-	bool alone;        /* the last round could not store the tickets in relmq_problem */
-	int64_t offset_ms; /* the database's clock minus the monotonic clock */
+	char place[RELMQ__PLACE_SIZE]; /* of the last session; before the first one, made of the configuration */
+	bool has_older;                /* as of the last inspection that reached the database */
+	bool alone;                    /* the last round could not store the tickets in relmq_problem */
+	int64_t offset_ms;             /* the database's clock minus the monotonic clock */
 	int64_t purge_at_ms;
 	int64_t resume_at_ms; /* the end of a pause for which an alert waits; 0: none */
 };
@@ -242,6 +248,14 @@ static void lease_message(const sender *s, relmq__tickets *all, int64_t lease_ms
 		extend_pause(s, &all->pause, now, 0);
 }
 
+/* An older instance would close the ticket's alert under a key without the place, which would leave it open. */
+static const char *place_for_new_tickets(const relmq__alerts *a)
+{
+	bool has_keys = relmq__recipient_is_set(&a->settings->alerts, RELMQ__TO_URL) && a->notifier.service->has_keys;
+	bool is_named = a->settings->alerts.installation[0] != '\0';
+	return has_keys && !is_named && !a->has_older ? a->place : NULL;
+}
+
 /* Applies the newest findings and the recipients' answers to the tickets, and leases the next alerts. Changes nothing
  * but `all`, so that a failed transaction can be repeated. */
 static leases advance(const relmq__alerts *a, relmq__tickets *all)
@@ -252,7 +266,8 @@ static leases advance(const relmq__alerts *a, relmq__tickets *all)
 	const inspection *in = &a->newest;
 	leases taken = { .at_ms = relmq__now_ms() };
 	int64_t now = taken.at_ms + a->offset_ms;
-	relmq__observation v = { &in->findings, in->at_ms + a->offset_ms, in->previous_ms + a->offset_ms };
+	relmq__observation v = { &in->findings, in->at_ms + a->offset_ms, in->previous_ms + a->offset_ms,
+		place_for_new_tickets(a) };
 	int64_t lease_ms = START_MS + s->timeout_ms + END_MS;
 
 	relmq__tickets_rewind(all, now, now + (relmq__max(lease_ms, s->retry_delay_ms)));
@@ -345,6 +360,12 @@ static relmq_code transact(relmq__alerts *a, leases *taken, relmq__error *err)
 	return RELMQ_OK;
 }
 
+static relmq_code open_session(relmq__alerts *a, relmq__error *err)
+{
+	relmq_code rc = relmq__db_open_any(&a->db, &a->mysql, LOCK_WAIT_S, true, err);
+	return rc == RELMQ_OK ? relmq__tickets_place(&a->db, a->place, sizeof(a->place), err) : rc;
+}
+
 static bool advance_in_table(relmq__alerts *a, leases *taken, relmq__error *err)
 {
 	if (!a->newest.writable) {
@@ -357,7 +378,7 @@ static bool advance_in_table(relmq__alerts *a, leases *taken, relmq__error *err)
 	for (int i = 0; i < TRIES; i++) {
 		relmq_code rc = RELMQ_OK;
 		if (a->db.mysql == NULL)
-			rc = relmq__db_open_any(&a->db, &a->mysql, LOCK_WAIT_S, true, err);
+			rc = open_session(a, err);
 		if (rc != RELMQ_OK)
 			break;
 
@@ -378,6 +399,8 @@ static void run_round(relmq__alerts *a)
 
 	if (a->offset_ms == 0)
 		a->offset_ms = a->newest.clock_ms - a->newest.at_ms;
+	if (a->newest.writable)
+		a->has_older = a->newest.has_older;
 	extend_span(a);
 
 	relmq__spool_adopt(&a->spool, &a->tickets);
@@ -466,6 +489,15 @@ static int64_t age_ms(const relmq__snapshot *snapshot)
 	return snapshot->database.known || age < 0 ? 0 : relmq__min(age, m->connect_timeout_ms + m->read_timeout_ms);
 }
 
+static bool has_older(const relmq__snapshot *s)
+{
+	for (size_t i = 0; i < s->processes.count; i++)
+		if (strcmp(s->processes.items[i].role, "serve") == 0 &&
+		    s->processes.items[i].additions < PLACE_ADDITION)
+			return true;
+	return s->differences.additions > 0 && s->differences.additions < PLACE_ADDITION;
+}
+
 /* A newer inspection replaces one that the thread has not taken yet. */
 void relmq__alerts_note(relmq__alerts *alerts, const relmq__snapshot *snapshot)
 {
@@ -473,6 +505,7 @@ void relmq__alerts_note(relmq__alerts *alerts, const relmq__snapshot *snapshot)
 		.at_ms = relmq__now_ms() - age_ms(snapshot), .clock_ms = snapshot->clock_us / 1000, .fresh = true
 	};
 	in.writable = snapshot->database.known && !snapshot->read_only;
+	in.has_older = has_older(snapshot);
 	if (!relmq__findings_make(snapshot, &in.findings))
 		return;
 
@@ -492,6 +525,16 @@ static void destroy(relmq__alerts *a)
 	(void) pthread_cond_destroy(&a->wake);
 	(void) pthread_mutex_destroy(&a->lock);
 	free(a);
+}
+
+/* For an instance that starts while the database is down. The address alone would not do: it is often the same in
+ * staging, as "localhost" is. */
+static void guess_place(relmq__alerts *a)
+{
+	char host[256];
+	relmq__host_name(host, sizeof(host));
+	(void) snprintf(
+	    a->place, sizeof(a->place), "%.64s, seen from %.64s.%.8s", a->mysql.database, host, a->spool.servers);
 }
 
 relmq_code relmq__alerts_start(const relmq__settings *s, relmq__alerts **out, relmq__error *err)
@@ -517,6 +560,7 @@ relmq_code relmq__alerts_start(const relmq__settings *s, relmq__alerts **out, re
 
 	relmq_code rc =
 	    relmq__spool_init(&a->spool, s) ? relmq__notifier_init(&a->notifier, s, err) : relmq__fail_nomem(err);
+	guess_place(a);
 	if (rc == RELMQ_OK && relmq__thread_start(&a->thread, "alerts", keep_tickets, a) != 0)
 		rc = relmq__fail_nomem(err);
 

@@ -190,12 +190,13 @@ static bool teams_accepted(const relmq__alert_answer *answer)
 static void compose_pagerduty(const relmq__alert *a, relmq__buf *out)
 {
 	const relmq__ticket *t = a->ticket;
+	const char *origin = t->place[0] != '\0' ? t->place : a->installation;
 	const relmq__part parts[] = { { a->database, strlen(a->database) }, { t->name, strlen(t->name) },
-		{ t->subject, strlen(t->subject) }, { a->installation, strlen(a->installation) } };
+		{ t->subject, strlen(t->subject) }, { origin, strlen(origin) } };
 	unsigned char key[RELMQ__DIGEST_SIZE] = { 0 }; /* a digest: a subject can be longer than a dedup_key */
 	char text[TEXT_SIZE];
 
-	out->failed |= !relmq__digest(key, parts, is_named(a) ? 4 : 3);
+	out->failed |= !relmq__digest(key, parts, origin[0] != '\0' ? 4 : 3);
 	relmq__json_string(out, "routing_key", a->secret);
 	relmq__json_string(out, "event_action", a->closing ? "resolve" : "trigger");
 	relmq__json_hex(out, "dedup_key", key, sizeof(key));
@@ -237,7 +238,12 @@ static void compose_alertmanager(const relmq__alert *a, relmq__buf *out)
 	relmq__json_object(out, "labels");
 	relmq__json_string(out, "alertname", t->name);
 	relmq__json_string(out, "job", "relmq");
-	add_origin(a, out);
+	if (t->place[0] == '\0') {
+		add_origin(a, out);
+	} else { /* also if the installation has got a name since */
+		relmq__json_string(out, "database", a->database);
+		relmq__json_string(out, "place", t->place);
+	}
 	if (t->subject[0] != '\0')
 		relmq__json_string(out, "subject", t->subject);
 	relmq__json_string(out, "severity", severity(t));
@@ -375,11 +381,13 @@ static const relmq__alert_service services[] = {
 	[RELMQ__ALERT_PAGERDUTY] = { .compose = compose_pagerduty,
 	    .accepted = pagerduty_accepted,
 	    .gap_ms = 500,
-	    .needs_secret = true },
+	    .needs_secret = true,
+	    .has_keys = true },
 	[RELMQ__ALERT_ALERTMANAGER] = { .compose = compose_alertmanager,
 	    .accepted = alertmanager_accepted,
 	    .in_array = true,
-	    .forgets = true },
+	    .forgets = true,
+	    .has_keys = true },
 	[RELMQ__ALERT_DINGTALK] = { .compose = compose_dingtalk,
 	    .accepted = errcode_is_zero,
 	    .sign = sign_dingtalk,

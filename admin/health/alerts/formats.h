@@ -35,6 +35,7 @@ typedef struct relmq__alert_service {
 	size_t burst_bytes;     /* of the alerts that share a message to a chat; 0: each alert goes alone */
 	bool needs_secret;
 	bool in_array; /* the body is a JSON array that holds the object */
+	bool has_keys; /* a closing ends the alert with the same key, whoever has opened it */
 	bool forgets;  /* the service keeps no state, so openings and closings are repeated */
 } relmq__alert_service;
 

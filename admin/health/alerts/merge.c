@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "admin/health/alerts/tickets.h"
+#include "base/minmax.h"
 
 static int64_t first(int64_t a, int64_t b)
 {
@@ -18,12 +19,20 @@ static bool can_join(const relmq__ticket *row, const relmq__ticket *own)
 	return row->closed == 0 || own->last_yes <= row->closed;
 }
 
+/* Prefers a ticket whose alerts have the same key. */
 static relmq__ticket *find_partner(const relmq__tickets *table, const relmq__ticket *own)
 {
-	for (size_t i = 0; i < table->count; i++)
-		if (can_join(&table->items[i], own))
-			return &table->items[i];
-	return NULL;
+	relmq__ticket *partner = NULL;
+	for (size_t i = 0; i < table->count; i++) {
+		relmq__ticket *row = &table->items[i];
+		if (!can_join(row, own))
+			continue;
+		if (strcmp(row->place, own->place) == 0)
+			return row;
+		if (partner == NULL)
+			partner = row;
+	}
+	return partner;
 }
 
 static void join_times(relmq__ticket *row, const relmq__ticket *own)
@@ -73,6 +82,14 @@ static bool was_overtaken(const relmq__tickets *table, const relmq__ticket *own,
 static bool merge_one(relmq__tickets *table, relmq__ticket *own)
 {
 	relmq__ticket *row = find_partner(table, own);
+
+	/* The recipient has two alerts, and each must be closed under its own key. The table's ticket goes on. */
+	if (row != NULL && own->opened != 0 && strcmp(row->place, own->place) != 0) {
+		if (own->closed == 0 && row->closed == 0)
+			own->closed = relmq__max(own->last_yes, own->opened);
+		row = NULL;
+	}
+
 	if (row != NULL)
 		join(row, own);
 	else if (relmq__tickets_by_id(table, own->id) == NULL || relmq__uuid7(own->id) == 0)

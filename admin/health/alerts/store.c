@@ -13,6 +13,7 @@
 #include "db/literal.h"
 #include "db/purger.h"
 #include "db/times.h"
+#include "records/homes/home.h"
 #include "records/reports/fallbacks.h"
 #include "schema/schema.h"
 #include "json/write.h"
@@ -45,8 +46,10 @@ static const column columns[] = {
 	{ "command_after", TIME, AT(after[RELMQ__TO_COMMAND]) },
 	{ "url_told", TOLD, AT(told[RELMQ__TO_URL]) },
 	{ "url_after", TIME, AT(after[RELMQ__TO_URL]) },
+	{ "place", BYTES, AT(place) },
 };
-enum { COLUMNS = sizeof(columns) / sizeof(columns[0]) };
+/* The tables and the files of 0.7.0 lack the last column. */
+enum { COLUMNS = sizeof(columns) / sizeof(columns[0]), BEFORE_PLACE = COLUMNS - 1 };
 
 typedef struct literal {
 	char sql[96];
@@ -62,10 +65,10 @@ static literal time_literal(int64_t ms)
 
 static relmq_code explain(relmq_code rc, relmq__error *err)
 {
-	if (rc != RELMQ_EDB || err->native != ER_NO_SUCH_TABLE)
+	if (rc != RELMQ_EDB || (err->native != ER_NO_SUCH_TABLE && err->native != ER_BAD_FIELD_ERROR))
 		return rc;
 	return relmq__fail_from(
-	    err, rc, 0, err->origin, ER_NO_SUCH_TABLE, "the database has no tables for tickets; run: relmq migrate");
+	    err, rc, 0, err->origin, err->native, "the database has no tables for tickets; run: relmq migrate");
 }
 
 /* --- reading ---------------------------------------------------------------------------------- */
@@ -79,16 +82,16 @@ static void read_value(const column *c, const char *text, void *to)
 	else if (c->type == FLAG)
 		*(bool *) to = text[0] != '0';
 	else
-		relmq__ticket_text(to, c->size, text);
+		relmq__ticket_text(to, c->size, text != NULL ? text : "");
 }
 
-__attribute__((format(printf, 4, 5))) static relmq_code select_tickets(
-    relmq__db *db, relmq__tickets *out, relmq__error *err, const char *condition, ...)
+__attribute__((format(printf, 5, 6))) static relmq_code select_tickets(
+    relmq__db *db, size_t column_count, relmq__tickets *out, relmq__error *err, const char *condition, ...)
 {
 	relmq__buf sql = { 0 };
 	MYSQL_RES *res = NULL;
 
-	for (size_t i = 0; i < COLUMNS; i++)
+	for (size_t i = 0; i < column_count; i++)
 		relmq__buf_addf(&sql, columns[i].type == TIME ? "%s " RELMQ__EPOCH_MS("%s") : "%s %s",
 		    i == 0 ? "SELECT" : ",", columns[i].name);
 	relmq__buf_adds(&sql, " FROM relmq_problem WHERE ");
@@ -97,7 +100,7 @@ __attribute__((format(printf, 4, 5))) static relmq_code select_tickets(
 	relmq_code rc = explain(relmq__db_ask(db, &sql, &res, err), err);
 	for (MYSQL_ROW row; rc == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		relmq__ticket t = { 0 };
-		for (size_t i = 0; i < COLUMNS; i++)
+		for (size_t i = 0; i < column_count; i++)
 			read_value(&columns[i], row[i], (char *) &t + columns[i].offset);
 		if (relmq__tickets_add(out, &t) == NULL)
 			rc = relmq__fail_nomem(err);
@@ -113,9 +116,26 @@ relmq_code relmq__tickets_clock(relmq__db *db, int64_t *now, relmq__error *err)
 	return relmq__db_number(db, 0, now, err, "SELECT " RELMQ__EPOCH_MS("NOW(6)"));
 }
 
+relmq_code relmq__tickets_place(relmq__db *db, char *place, size_t size, relmq__error *err)
+{
+	relmq__buf sql = { 0 };
+	MYSQL_RES *res = NULL;
+
+	relmq__buf_adds(&sql, "SELECT ");
+	relmq__place_add_sql(&sql, db, "NULL");
+	relmq_code rc = relmq__db_ask(db, &sql, &res, err);
+	MYSQL_ROW row = rc == RELMQ_OK ? mysql_fetch_row(res) : NULL;
+	if (row != NULL && row[0] != NULL)
+		relmq__ticket_text(place, size, row[0]);
+
+	mysql_free_result(res);
+	relmq__buf_free(&sql);
+	return rc;
+}
+
 relmq_code relmq__tickets_load(relmq__db *db, int64_t closed_from, relmq__tickets *out, relmq__error *err)
 {
-	return select_tickets(db, out, err,
+	return select_tickets(db, COLUMNS, out, err,
 	    "closed_at IS NULL OR closed_at >= %s OR command_told < " RELMQ__SQL_TOLD_CLOSED
 	    " OR url_told < " RELMQ__SQL_TOLD_CLOSED " OR (closed_at > %s AND url_after IS NOT NULL)"
 	    " ORDER BY closed_at IS NULL, first_yes_at, id FOR UPDATE",
@@ -137,7 +157,7 @@ relmq_code relmq__pause_load(relmq__db *db, relmq__pause *out, relmq__error *err
 
 relmq_code relmq__tickets_past(relmq__db *db, int64_t from, size_t limit, relmq__tickets *out, relmq__error *err)
 {
-	return select_tickets(db, out, err,
+	return select_tickets(db, BEFORE_PLACE, out, err,
 	    "opened_at IS NOT NULL AND (closed_at IS NULL OR closed_at >= %s)"
 	    " ORDER BY closed_at IS NOT NULL, closed_at DESC LIMIT %zu",
 	    time_literal(from).sql, limit);
@@ -297,7 +317,7 @@ bool relmq__ticket_unpack(const json_t *row, relmq__ticket *out)
 {
 	for (const column *c = columns; c < columns + COLUMNS; c++) {
 		const char *text = json_string_value(json_object_get(row, c->name));
-		if (text == NULL)
+		if (text == NULL && c < columns + BEFORE_PLACE)
 			return false;
 		read_value(c, text, (char *) out + c->offset);
 	}

@@ -13,6 +13,8 @@ typedef struct relmq__watched {
 } relmq__watched;
 
 [[nodiscard]] relmq_code relmq__tickets_clock(relmq__db *db, int64_t *now, relmq__error *err);
+/** The database's name and its server, as in records/homes/home.h. `place` stays as it is after a failure. */
+[[nodiscard]] relmq_code relmq__tickets_place(relmq__db *db, char *place, size_t size, relmq__error *err);
 /** Begins a transaction, which only one instance can have at a time. */
 [[nodiscard]] relmq_code relmq__tickets_lock(relmq__db *db, relmq__error *err);
 /** Locks and appends, oldest first, the tickets that are not closed, have an alert pending or a closing to repeat, or

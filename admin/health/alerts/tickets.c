@@ -77,10 +77,11 @@ static bool series_broke(int64_t last, const relmq__observation *v, const relmq_
 	return v->previous_at - last > s->after_ms / 2 + 2 * s->interval_ms;
 }
 
-static relmq__ticket *create(relmq__tickets *all, const relmq__finding *f)
+static relmq__ticket *create(relmq__tickets *all, const relmq__finding *f, const char *place)
 {
 	relmq__ticket t = { .told = { RELMQ__NO_RECIPIENT, RELMQ__NO_RECIPIENT } };
 	relmq__ticket_text(t.name, sizeof(t.name), f->name);
+	relmq__ticket_text(t.place, sizeof(t.place), place != NULL ? place : "");
 	memcpy(t.subject, f->subject, strnlen(f->subject, sizeof(t.subject) - 1));
 	return relmq__uuid7(t.id) == 0 ? relmq__tickets_add(all, &t) : NULL;
 }
@@ -184,7 +185,7 @@ void relmq__tickets_update(relmq__tickets *all, const relmq__observation *v, con
 			continue;
 		relmq__ticket *t = relmq__tickets_current(all, f->name, f->subject);
 		if (t == NULL)
-			t = create(all, f);
+			t = create(all, f, v->place);
 		if (t != NULL)
 			note_yes(t, f, v, s);
 	}

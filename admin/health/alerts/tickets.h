@@ -22,6 +22,7 @@ typedef enum relmq__told { /* what a recipient has accepted; stored with NULL fo
 
 typedef struct relmq__ticket {
 	char id[RELMQ__UUID_SIZE], name[65], subject[1025], sentence[2048], command[2048];
+	char place[256]; /* part of the alerts' key, and so never changed; or "". See README.md. */
 	bool stands_still;
 	int64_t since, first_yes, last_yes, first_no, last_no, opened, closed;
 	relmq__told told[RELMQ__RECIPIENTS];
@@ -45,6 +46,7 @@ typedef struct relmq__tickets {
 typedef struct relmq__observation { /* the findings of one inspection */
 	const relmq__findings *findings;
 	int64_t at, previous_at; /* the times of this inspection, and of this instance's previous one */
+	const char *place;       /* for new tickets; NULL: none */
 } relmq__observation;
 
 /** "alerts.command" or "alerts.url". */

@@ -31,15 +31,22 @@ static void copy_place(char to[RELMQ__PLACE_SIZE], const char *text)
 
 /* Two servers can have one host name, as pods in two namespaces do. So the digest in a place also covers the server's
  * port, data directory and unique id. */
-static void add_columns(relmq__buf *sql, const relmq__db *db)
+void relmq__place_add_sql(relmq__buf *sql, const relmq__db *db, const char *vhost)
 {
 	relmq__buf_addf(sql,
-	    "SELECT l.home, l.home_place, CONCAT(LEFT(DATABASE(), 40), '@', LEFT(@@hostname, 40), '.',"
-	    " LEFT(SHA2(CONCAT_WS(' ', q.vhost, DATABASE(), @@hostname, @@port, @@datadir, %s), 256), 8)),"
-	    " " RELMQ__EPOCH_US("c.last_at") ", c.is_live, j.i",
+	    "CONCAT(LEFT(DATABASE(), 40), '@', LEFT(@@hostname, 40), '.',"
+	    " LEFT(SHA2(CONCAT_WS(' ', %s, DATABASE(), @@hostname, @@port, @@datadir, %s), 256), 8))",
+	    vhost,
 	    db->is_mariadb
 	        ? "(SELECT variable_value FROM information_schema.global_variables WHERE variable_name = 'SERVER_UID')"
 	        : "@@server_uuid");
+}
+
+static void add_columns(relmq__buf *sql, const relmq__db *db)
+{
+	relmq__buf_adds(sql, "SELECT l.home, l.home_place, ");
+	relmq__place_add_sql(sql, db, "q.vhost");
+	relmq__buf_adds(sql, ", " RELMQ__EPOCH_US("c.last_at") ", c.is_live, j.i");
 }
 
 static void add_used_before(relmq__buf *sql)

@@ -44,6 +44,9 @@ typedef struct relmq__home {
 	} watch;
 } relmq__home;
 
+/** Appends SQL for the session's place. `vhost` is SQL too. */
+void relmq__place_add_sql(relmq__buf *sql, const relmq__db *db, const char *vhost);
+
 /** Reads the database's facts with one statement, which takes no lock. RELMQ_EDB also for a missing column or right. */
 [[nodiscard]] relmq_code relmq__home_read(relmq__home *h, relmq__db *db, const relmq__settings *s, relmq__error *err);
 [[nodiscard]] relmq_code relmq__homes_read(

@@ -104,6 +104,44 @@ class Mock(Case):
         self.configure(alerts={"format": name or service.__name__})
 
 
+class Keys(Mock):
+    """What PagerDuty shows."""
+
+    def setUp(self):
+        super().setUp()
+        self.use(pagerduty)
+        self.configure(alerts={"after": "0s", "interval": "50ms"})
+        self.call("relmq", "migrate")
+
+    def open_alerts(self, name):
+        shown = {}
+        for body in list(self.web.bodies):
+            shown[body["dedup_key"]] = body["event_action"] == "trigger" and body["payload"]["class"] == name
+        return {key for key, is_open in shown.items() if is_open}
+
+    def test_two_databases_with_one_name_have_two_alerts(self):
+        self.serve()
+        self.until(lambda: len(self.open_alerts("queue-missing")), 1)
+        self.assertRegex(self.sql("SELECT place FROM relmq_problem WHERE name = 'queue-missing'"), f"^{self.name}@")
+
+        with_dead_database = {"mysql": {"port": self.dead_port}, "serve": {"port": 0}}
+        self.start("relmq", "serve", config=with_dead_database)
+        self.until(lambda: len(self.open_alerts("queue-missing")), 2)
+
+    def expect_closing(self, place):
+        """The ticket was opened with this place, and so under another key than a new ticket would have."""
+        self.sql("INSERT INTO relmq_problem SET id = 't', name = 'queue-missing', subject = 'orders', sentence = 's',"
+                 " command = '', since = UTC_TIMESTAMP(), first_yes_at = UTC_TIMESTAMP(),"
+                 " last_yes_at = UTC_TIMESTAMP(), opened_at = UTC_TIMESTAMP(), url_told = 0, place = %s", place)
+        self.serve()
+        self.until(lambda: len(self.open_alerts("queue-missing")), 1)
+        self.call("relmq-test-declare")
+        self.until(lambda: self.open_alerts("queue-missing"), set())
+
+    def test_an_alert_from_before_a_failover_is_closed(self):
+        self.expect_closing("shop@former.12345678")
+
+
 class Mocked(Mock):
     servers = ()
 
@@ -259,7 +297,8 @@ class Alertmanager(Case):
         self.call("relmq", "migrate")
         self.serve()
         labels = {"alertname": "queue-missing", "subject": "orders", "job": "relmq", "database": self.name,
-                  "severity": "critical"}
+                  "severity": "critical",
+                  "place": self.until(lambda: self.sql("SELECT place FROM relmq_problem WHERE name = 'queue-missing'"))}
         self.until(lambda: self.firing() == {"queue-missing": labels})
         first.kill()
         first.wait()

@@ -34,7 +34,7 @@ static const char *inspect(relmq__tickets *all, int step, const char *answers)
 		f.answer = strchr("yY", answers[i]) != NULL ? RELMQ__YES : RELMQ__NO;
 		if (answers[i] == '?')
 			f.answer = RELMQ__NOT_KNOWN;
-		relmq__tickets_update(all, &(relmq__observation){ &findings, AT(step), AT(step - 1) }, &s);
+		relmq__tickets_update(all, &(relmq__observation){ &findings, AT(step), AT(step - 1), NULL }, &s);
 		relmq__tickets_settle(all, false);
 		relmq__ticket *t =
 		    answers[i] < 'a' ? relmq__tickets_next_alert(all, &findings, RELMQ__TO_URL, false, AT(step)) : NULL;
@@ -63,6 +63,20 @@ Test(tickets, answers_and_their_alerts, QUICK)
 		cr_expect_str_eq(inspect(&all, 0, cases[i][0]), cases[i][1], "%s", cases[i][0]);
 		relmq__tickets_free(&all);
 	}
+}
+
+Test(tickets, an_alert_with_another_key_is_closed_after_a_merge)
+{
+	relmq__tickets table = { 0 }, own = { 0 };
+	(void) inspect(&table, 0, "YYYY");
+	(void) inspect(&own, 0, "YYYY");
+	strcpy(own.items[0].place, "shop, seen from app2");
+
+	cr_assert(relmq__tickets_merge(&table, &own));
+	cr_assert_eq(table.count, 2);
+	cr_expect_str_eq(inspect(&table, 4, "YYYNNNN"), "co....c");
+	relmq__tickets_free(&table);
+	relmq__tickets_free(&own);
 }
 
 Test(tickets, after_a_merge_the_last_alert_is_true, QUICK)
