@@ -155,7 +155,8 @@ static relmq_code list_chosen(relmq__resender *r, int64_t after, int64_t last, r
 		return code;
 
 	pair_the_rest(r);
-	return judge_and_send(r, NULL, err);
+	code = judge_and_send(r, NULL, err);
+	return code == RELMQ_OK ? relmq__count_unknown_queues(r, err) : code;
 }
 
 static bool has_claiming_pair(const relmq__resender *r)

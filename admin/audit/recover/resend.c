@@ -27,6 +27,10 @@ static const char *const left_alone[VERDICTS][2] = {
 	[NOT_COMPARED] = { "were not compared: for a binding that relmq has not made, give --exchange and --queue; for a"
 	                   " consumer with another database, `services` or --all; for a header CC or BCC, --all;"
 	                   " never --all for a retired queue" },
+	[UNKNOWN_QUEUE] = { "were not compared for a subscriber that relmq does not know (a binding",
+	    "): add its service to `services`, or resend with --queue and --exchange, and for another program --all" },
+	[UNKNOWN_BINDINGS] = { "may have further subscribers: rabbitmq.management_url has not listed their exchange's"
+	                       " bindings" },
 	[UNANSWERED] = { "are left alone: their service has not answered" },
 	[RENAMED] = { "are left alone: the inbox has them under a name that no queue has now, and no table tells which"
 	              " queue had that name; --all may repeat their effects" },
@@ -169,6 +173,7 @@ static void free_resender(relmq__resender *r)
 {
 	relmq__receivers_free(r);
 	relmq__idset_free(&r->listed);
+	json_decref(r->exchanges);
 	relmq__finder_free(&r->finder);
 	relmq__db_close(&r->db);
 }

@@ -15,6 +15,8 @@ typedef enum relmq__resend_verdict {
 	TOO_OLD,
 	NO_RETENTION,
 	NOT_COMPARED,
+	UNKNOWN_QUEUE,
+	UNKNOWN_BINDINGS,
 	UNANSWERED,
 	RENAMED,
 	WITHHELD,
@@ -90,6 +92,9 @@ typedef struct relmq__resender {
 	size_t row_count, pair_count;
 	relmq__idset listed; /* hashes of the queue and id of each missing message */
 
+	/* unknown_queues.c */
+	json_t *exchanges; /* by name, what the management API has said of each; NULL: nothing was asked */
+
 	/* send.c */
 	bool lacks_insert; /* the account may not write copies */
 	bool copies;       /* an event has got a new row, so later messages get one too, and keep their order */
@@ -134,6 +139,12 @@ bool relmq__may_claim(const relmq__receiver *receiver, const relmq__sent_row *ro
 void relmq__count_claims(relmq__resender *r);
 /** Sets `claimants` of the page's rows. Overwrites r->pairs, and moves r->receivers. */
 [[nodiscard]] relmq_code relmq__ask_all_queues(relmq__resender *r, relmq__error *err);
+
+/* --- unknown_queues.c ------------------------------------------------------------------------ */
+
+/** Counts the page's events that the broker also routes to a queue which was not compared. Needs
+ *  rabbitmq.management_url, and asks twice for each new exchange. A failure of the API is counted too. */
+[[nodiscard]] relmq_code relmq__count_unknown_queues(relmq__resender *r, relmq__error *err);
 
 /* --- send.c ---------------------------------------------------------------------------------- */
 

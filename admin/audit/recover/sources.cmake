@@ -5,4 +5,5 @@ list(APPEND relmq_admin_sources
     admin/audit/recover/losses.c
     admin/audit/recover/receivers.c
     admin/audit/recover/resend.c
-    admin/audit/recover/send.c)
+    admin/audit/recover/send.c
+    admin/audit/recover/unknown_queues.c)

@@ -502,3 +502,19 @@ class WithTheAudit(Subscribers):
         self.until_sql(MISSING, "m2")
         self.sql("DELETE FROM message_parked")
         self.until_sql("SELECT missing, unjudged FROM relmq_audit WHERE queue = 'mails'", "1 1")
+
+
+class UnknownSubscribers(Subscribers):
+    def test_no_success_while_a_queue_was_not_compared(self):
+        self.plain_client("order.paid")
+        self.publish([1])
+        self.deliver(2)
+        self.relmq("resend", "--yes")
+
+        self.publish([2], "order.paid")
+        self.deliver(4)
+        self.assertRegex(self.relmq("resend", "--yes", status=1), "1 were not compared for a subscriber .* queue plain")
+        self.relmq("resend", "--queue", "orders", "--yes")
+
+        silent = {"rabbitmq": {"management_url": f"http://127.0.0.1:{self.dead_port}"}}
+        self.assertIn("2 may have further subscribers", self.call("relmq", "resend", "--yes", config=silent, status=1))
