@@ -178,6 +178,21 @@ static relmq_code read_message(attempt *a, relmq__error *err)
 	return code;
 }
 
+/* Only relmq's consumer drops an original that comes after its repair. If the check finds the effects elsewhere, the
+ * consumer may report to another database, and nothing is known of it. */
+static relmq_code check_consumer(attempt *a, relmq__error *err)
+{
+	const relmq__check_side *found = &a->r->result->check->found;
+	bool is_elsewhere = found->server[0] != '\0' || found->command_count > 0;
+	if (a->settings->repeatable || is_elsewhere || relmq__finder_inbox(&a->r->finder, a->next.queue) != NULL)
+		return RELMQ_OK;
+
+	return relmq__fail(err, RELMQ_EINVAL, 0,
+	    "no relmq consumer of queue %s is known here, so a late original could take effect too: if it has another"
+	    " database, give `found` a server; if the handler is idempotent, set repair.repeatable",
+	    a->next.queue);
+}
+
 /* Looks for the original message. That comes after the user's statement, because only the row that it inserts names the
  * queue. */
 static relmq_code check_original(attempt *a, relmq__error *err)
@@ -219,25 +234,12 @@ static relmq_code check_other_repairs(attempt *a, relmq__error *err)
 	return code;
 }
 
-static bool uses_once_per(const relmq__settings *s)
-{
-	for (size_t i = 0; i < s->consumer.queue_count; i++) {
-		const char *once_per = s->consumer.queues[i].once_per;
-		if (once_per != NULL && once_per[0] != '\0')
-			return true;
-	}
-	return false;
-}
-
-/* Only a queue with once_per needs the header. Where none is known, an account that cannot change the row may still
- * write the repair. */
+/* Without the header, a queue with once_per would drop the repair as a repeat. The queue's entry may be in another
+ * file, so a repair that cannot be marked always fails. */
 static relmq_code mark_repeatable(attempt *a, relmq__error *err)
 {
 	const relmq__outbox_header header = { RELMQ__REPAIR_H_REPEATABLE, .text = a->next.id };
-	relmq_code code = relmq__outbox_add_headers(a->r->db, a->outbox_row, &header, 1, err);
-
-	bool is_lost = code == RELMQ_EDB && a->r->db->class != RELMQ__DB_PERMANENT;
-	return is_lost || uses_once_per(a->r->settings) ? code : RELMQ_OK;
+	return relmq__outbox_add_headers(a->r->db, a->outbox_row, &header, 1, err);
 }
 
 static relmq_code name_original(attempt *a, relmq__error *err)
@@ -259,8 +261,8 @@ static relmq_code remember(attempt *a, relmq__error *err)
 static relmq_code transact(attempt *a, relmq__error *err)
 {
 	typedef relmq_code step(attempt *, relmq__error *);
-	static step *const steps[] = { begin, check_last_repair, choose_id, run_statement, read_message, check_original,
-		check_other_repairs, name_original, remember, NULL };
+	static step *const steps[] = { begin, check_last_repair, choose_id, run_statement, read_message, check_consumer,
+		check_original, check_other_repairs, name_original, remember, NULL };
 	relmq_code code = RELMQ_OK;
 
 	for (size_t i = 0; steps[i] != NULL && code == RELMQ_OK && relmq__repair_sends(a->outcome); i++)

@@ -154,8 +154,8 @@ class Recovery(Orders):
         self.assertIn("1 not repaired: the statement failed", self.reconcile(None))
         self.assertEqual(self.number("SELECT COUNT(*) FROM message_outbox"), 0)
 
-        self.use(once_per=None)
-        self.repair(None)
+        self.use(once_per=None)  # another file may have the queue's entry
+        self.assertIn("1 not repaired: the statement failed", self.reconcile(None))
 
     def test_the_repair_of_a_dropped_repeat_is_parked(self):
         self.use()

@@ -42,6 +42,8 @@ class Points(Relayed):
         tables = ["orders", "booked"] + [f"message_{name}" for name in
                                          ("outbox", "inbox", "repair", "check", "failure", "parked", "deferred")]
         self.sql("".join(f"DELETE FROM {table};" for table in tables))
+        self.sql("INSERT INTO relmq_layout (queue, inbox, changed_at) VALUES ('points', 'points', NOW())"
+                 " ON DUPLICATE KEY UPDATE inbox = 'points'")  # as the queue's first consumer does
         self.check = POINTS
 
     def with_repair(self, **keys):

@@ -18,6 +18,14 @@ class Writing(Points):
         self.assertIn('would write 1 repair(s)\n    key 1: to queue points: {"id": 1, "points": 10}', said)
         self.assertEqual((self.count(), self.count("message_repair")), (0, 0))
 
+    def test_only_a_repeatable_repair_goes_to_a_queue_without_a_relmq_consumer(self):
+        self.sql("DELETE FROM relmq_layout")
+        self.orders(1)
+        self.assertIn("no relmq consumer of queue points is known", self.reconcile(*YES))
+        self.assertEqual(self.count(), 0)
+        self.with_repair(repeatable=True)
+        self.repair(new=1)
+
     def test_each_state_of_the_original(self):
         self.orders(12)
         old, soon = "NOW() - INTERVAL 61 MINUTE", "NOW() + INTERVAL 1 HOUR"
