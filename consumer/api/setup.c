@@ -17,6 +17,8 @@
 #include "records/routes/bindings.h"
 #include "settings/uri.h"
 
+enum { LOCK_WAIT_S = 10 };
+
 /* The caller frees `s`, also after a failure. */
 static relmq_code configure(relmq__settings *s, relmq_setup_opts *o, const relmq_setup_opts *given, relmq__error *err)
 {
@@ -102,6 +104,57 @@ static relmq_code declare_ladder(relmq__conn *conn, const relmq__dlx_queue *q, r
 	return code;
 }
 
+/* Which bindings a running consumer lacks is in the database. Without a consumer nobody lacks one, and the database is
+ * left alone: the caller need not have one. */
+static relmq_code read_bindings(
+    relmq__conn *conn, const relmq__settings *s, const char *queue, relmq__bindings *out, relmq__error *err)
+{
+	relmq__db db;
+	relmq__queue_info info = { 0 };
+
+	relmq_code code = relmq__queue_inspect(conn, queue, &info, err);
+	if (code != RELMQ_OK || info.consumers == 0)
+		return code != RELMQ_OK && err->native != AMQP_NOT_FOUND ? code : RELMQ_OK;
+
+	code = relmq__db_open_any(&db, &s->mysql, LOCK_WAIT_S, false, err);
+	if (code == RELMQ_OK)
+		code = relmq__bindings_read(&db, s, out, err);
+	relmq__db_close(&db);
+	return code;
+}
+
+/* Makes no binding that a running consumer lacks, whose handler would get events that it does not know. If
+ * `relmq setup` has postponed such a binding, the consumers make it later. */
+static relmq_code bind_queue(relmq__conn *conn, const relmq__settings *s, const relmq__dlx_queue *q, relmq__error *err)
+{
+	const relmq__consumer_queue *entry = relmq__settings_consumed(s, q->queue);
+	[[gnu::cleanup(relmq__bindings_free)]] relmq__bindings known = { 0 };
+	relmq__binding safe[RELMQ__BINDINGS_MAX];
+	char name[RELMQ__BINDING_TEXT_SIZE];
+	if (entry == NULL || entry->binding_count == 0)
+		return RELMQ_OK;
+
+	relmq_code code = read_bindings(conn, s, q->queue, &known, err);
+	if (code != RELMQ_OK)
+		return code;
+
+	relmq__consumer_queue with_safe = *entry;
+	with_safe.bindings = safe;
+	with_safe.binding_count = 0;
+	for (const relmq__binding *wanted = entry->bindings; wanted < entry->bindings + entry->binding_count;
+	     wanted++) {
+		const relmq__queue_binding *b =
+		    relmq__bindings_find(&known, q->queue, wanted->exchange, wanted->routing_key);
+		if (b == NULL || b->holder[0] == '\0')
+			safe[with_safe.binding_count++] = *wanted;
+		else if (!b->postponed)
+			return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+			    "a running consumer lacks the binding %s: run `relmq setup`, which postpones it, or stop %s",
+			    relmq__binding_text(b, name), b->holder);
+	}
+	return relmq__ladder_bind(conn, &with_safe, q, err);
+}
+
 /* All existing queues are compared first, so that a difference shows before any queue is made. */
 static relmq_code declare_on_broker(
     const relmq__settings *s, const relmq__dlx_queue *queues, size_t count, relmq__error *err)
@@ -114,7 +167,7 @@ static relmq_code declare_on_broker(
 	for (size_t i = 0; i < count && code == RELMQ_OK; i++)
 		code = declare_ladder(&conn, &queues[i], err);
 	for (size_t i = 0; i < count && code == RELMQ_OK; i++)
-		code = relmq__ladder_bind(&conn, s, &queues[i], err);
+		code = bind_queue(&conn, s, &queues[i], err);
 
 	relmq__conn_close(&conn, true);
 	return code;
@@ -135,7 +188,6 @@ static relmq_code add_queue_row(relmq__db *db, const relmq__consumer_settings *c
 static relmq_code declare_in_tables(
     const relmq__settings *s, const relmq__dlx_queue *queues, size_t count, relmq__error *err)
 {
-	enum { LOCK_WAIT_S = 10 };
 	relmq__db db;
 	relmq__bindings bindings = { 0 };
 

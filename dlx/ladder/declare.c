@@ -252,21 +252,15 @@ relmq_code relmq__ladder_declare(relmq__conn *c, const relmq__dlx_queue *q, relm
 	return declare_all(c, q, ALL, err);
 }
 
-relmq_code relmq__ladder_bind(relmq__conn *c, const relmq__settings *s, const relmq__dlx_queue *q, relmq__error *err)
+relmq_code relmq__ladder_bind(
+    relmq__conn *c, const relmq__consumer_queue *entry, const relmq__dlx_queue *q, relmq__error *err)
 {
 	relmq__queue_info info;
-	for (size_t i = 0; i < s->consumer.queue_count; i++) {
-		const relmq__consumer_queue *entry = &s->consumer.queues[i];
-		if (entry->binding_count == 0 || strcmp(entry->queue, q->queue) != 0)
-			continue;
-
-		if (q->work_queue == RELMQ__QUEUE_FOREIGN) {
-			if (relmq__queue_inspect(c, q->queue, &info, err) != RELMQ_OK)
-				return err->native == AMQP_NOT_FOUND ? RELMQ_OK : err->code;
-		}
-		return relmq__queue_bind_all(c, entry, err);
+	if (q->work_queue == RELMQ__QUEUE_FOREIGN) {
+		if (relmq__queue_inspect(c, q->queue, &info, err) != RELMQ_OK)
+			return err->native == AMQP_NOT_FOUND ? RELMQ_OK : err->code;
 	}
-	return RELMQ_OK;
+	return relmq__queue_bind_all(c, entry, err);
 }
 
 /* --- existence -------------------------------------------------------------------------------- */

@@ -41,7 +41,7 @@ bool relmq__ladder_part_at(const relmq__dlx_queue *q, unsigned version, size_t i
 /** Call after relmq__ladder_declare(): makes the bindings that consumer.queues names for the work queue. A foreign
  *  queue that is missing gets none. */
 [[nodiscard]] relmq_code relmq__ladder_bind(
-    relmq__conn *c, const relmq__settings *s, const relmq__dlx_queue *q, relmq__error *err);
+    relmq__conn *c, const relmq__consumer_queue *entry, const relmq__dlx_queue *q, relmq__error *err);
 /** Declares the first `count` partitions, whatever is configured. Their arguments make them safe without a policy.
  *  @retval RELMQ_ECONFIG native 406: another queue has such a name, and must not be used
  *  @retval RELMQ_EBROKER native 403: the account lacks a right */

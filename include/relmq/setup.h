@@ -77,6 +77,10 @@ RELMQ_API RELMQ_CHECK relmq_code relmq_migrate(const relmq_setup_opts *opts, rel
  * Declare every work queue of the configuration, with its parking queue and its bindings. The call
  * removes no binding, and sets no policies: see rabbit-policies/README.md.
  *
+ * If a queue with bindings has a consumer, the call also reads the database, and can fail with RELMQ_EDB. It fails with
+ * RELMQ_ECONFIG for a new binding that a running consumer lacks, whose handler would get events that it does not know.
+ * Run `relmq setup` before such a deploy: it postpones the binding, and the consumers make it once all have it.
+ *
  * With "broker": "none", the call writes the rows of the queues and bindings instead, after relmq_migrate(). It then
  * fails with RELMQ_EDB, or with RELMQ_ECONFIG if the database's messages go through RabbitMQ.
  *

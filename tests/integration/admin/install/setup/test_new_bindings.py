@@ -45,6 +45,23 @@ class NewBindings(Services):
         self.start("relmq-publisher", config=NEW)
         return old
 
+    def test_the_library_makes_no_binding_that_a_consumer_lacks(self):
+        old = self.begin(OLD)
+        self.call("relmq-test-declare", config=OLD)
+        if "rabbitmq" in self.servers:
+            self.assertIn("a running consumer lacks the binding", self.call("relmq-test-declare", config=NEW, status=1))
+            self.assertFalse(self.events())
+            self.call("relmq", "setup", config=NEW)
+
+        self.call("relmq-test-declare", config=NEW)
+        self.assertFalse(self.events())
+        self.assertEqual(self.parked(OLD), [])
+
+        self.consumer(NEW)
+        self.stop(old)
+        self.until_sql(RECORDED, "order.cancelled\norder.placed")
+        self.until(self.events)
+
     def test_setup_first_and_a_rollback(self):
         old = self.begin(OLD)
         self.assertFalse(self.events())
