@@ -69,6 +69,28 @@ static relmq_code index_for_audit(relmq__db *db, relmq__error *err)
 	return code;
 }
 
+/* A key that cascades, or sets NULL, lets the relay delete. So does any key while the relay keeps its rows for ever. */
+static relmq_code refuse_foreign_key(relmq__db *db, const relmq__publisher_settings *p, relmq__error *err)
+{
+	MYSQL_RES *keys = NULL;
+	if (p->keep_sent && p->sent_retention_ms == 0)
+		return RELMQ_OK;
+
+	relmq_code code = relmq__db_askf(db, &keys, err,
+	    "SELECT constraint_name, table_name FROM information_schema.referential_constraints"
+	    " WHERE constraint_schema = DATABASE() AND unique_constraint_schema = DATABASE()"
+	    " AND referenced_table_name = 'message_outbox' AND delete_rule IN ('RESTRICT', 'NO ACTION') LIMIT 1");
+	MYSQL_ROW key = code == RELMQ_OK ? mysql_fetch_row(keys) : NULL;
+	if (key != NULL)
+		code = relmq__fail(err, RELMQ_EINVAL, 0,
+		    "the foreign key %s of table %s keeps the relay from deleting sent rows of message_outbox: drop that"
+		    " key, and store the message's msg_id instead",
+		    key[0], key[1]);
+
+	mysql_free_result(keys);
+	return code;
+}
+
 /* Comes after the tables, in which a person's acknowledgement is kept, and before the queues, so that no message flows
  * in a new installation. */
 static relmq_code refuse_unsafe_settings(relmq__db *db, relmq__error *err)
@@ -112,6 +134,8 @@ static int set_up_tables(const relmq__settings *s, bool changes, bool as_sql)
 		code = index_for_audit(&db, &err);
 	if (code == RELMQ_OK && !as_sql)
 		code = refuse_unsafe_settings(&db, &err);
+	if (code == RELMQ_OK && !as_sql)
+		code = refuse_foreign_key(&db, &s->publisher, &err);
 
 	return relmq__tables_close(&db, "setup", &s->mysql, code, &err);
 }
