@@ -513,7 +513,7 @@ FROM message_parked;
 -- Size: One row for each action and for each touched message. The row of a dropped or edited message contains that
 -- whole message.
 -- Deleted: `relmq serve` deletes the rows after `serve.action_retention` (90 days by default). Without `relmq serve`,
--- they stay.
+-- consumers do that.
 CREATE TABLE IF NOT EXISTS message_action (
 	id BIGINT UNSIGNED NOT NULL AUTO_INCREMENT,
 	action_id BIGINT UNSIGNED NULL,

@@ -6,8 +6,10 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "base/failpoint.h"
 #include "base/minmax.h"
 #include "consumer/inbox/purge.h"
+#include "records/actions/action_table.h"
 #include "records/message/inbox.h"
 #include "records/queues/retention.h"
 #include "records/saga/transitions.h"
@@ -17,6 +19,7 @@ enum {
 	PAGE_MIN = 100,   /* rows in a page, at least */
 	PAGE_MAX = 1000,  /* and at most; sized to take PAGE_MS, as the worker does nothing else meanwhile */
 	PAGE_MS = 30,
+	ACTIONS_MS = 60000,    /* between two purges of message_action */
 	LATE_MS = 100,         /* in place of PAGE_MS for a late walk; also, a turn begins no page after this time */
 	RECOUNT_MS = 20,       /* between two checks for late walks */
 	BEHIND_MAX = 50000,    /* messages; bounds what a walk owes */
@@ -65,6 +68,7 @@ void relmq__worker_purge_init(relmq__worker_purge *p, const relmq__worker_env *e
 		if (s->sagas[i].retention_ms > 0 && (ms == 0 || s->sagas[i].retention_ms < ms))
 			ms = s->sagas[i].retention_ms;
 	*p = (relmq__worker_purge){ .env = e, .shortest_ms = e->queue_count > 0 ? ms : 0, .page_rows = PAGE_MIN };
+	p->actions_ms = relmq__now_ms() + RELMQ_FAIL_NUMBER("purge.actions_ms", ACTIONS_MS);
 }
 
 void relmq__worker_purge_free(relmq__worker_purge *p)
@@ -356,11 +360,29 @@ int64_t relmq__worker_purge_due_ms(const relmq__worker_purge *p)
 	return p->has_open ? relmq__min(p->look_ms, p->page_ms) : p->look_ms;
 }
 
+/* message_action has payloads. If `relmq serve` has run within a week, the purge is left to it, because its file may
+ * have a longer retention than this one. An account without these rights leaves the rows too. */
+static relmq_code purge_actions(relmq__worker_purge *p, relmq__db *db, relmq__error *err)
+{
+	int64_t retention_ms = p->env->settings->serve.action_retention_ms, is_watched = 0;
+	p->actions_ms = relmq__now_ms() + RELMQ_FAIL_NUMBER("purge.actions_ms", ACTIONS_MS);
+	if (retention_ms == 0)
+		return RELMQ_OK;
+
+	relmq_code code = relmq__db_number(
+	    db, 0, &is_watched, err, "SELECT 1 FROM relmq_watch WHERE last_at > NOW() - INTERVAL 7 DAY LIMIT 1");
+	if (code == RELMQ_OK && is_watched == 0)
+		code = relmq__actions_purge(db, retention_ms, err);
+	return db->mysql == NULL || relmq__db_is_outage(db->class) ? code : RELMQ_OK;
+}
+
 relmq_code relmq__worker_purge_tick(relmq__worker_purge *p, relmq__db *db, relmq__error *err)
 {
 	int64_t now = relmq__now_ms();
 	relmq_code code = now >= p->look_ms ? look(p, db, err) : RELMQ_OK;
 	if (code == RELMQ_OK && p->has_open && now >= p->page_ms)
 		code = purge_next(p, db, err);
+	if (code == RELMQ_OK && now >= p->actions_ms)
+		code = purge_actions(p, db, err);
 	return code;
 }

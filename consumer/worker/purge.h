@@ -15,6 +15,7 @@ typedef struct relmq__worker_purge {
 	size_t page_rows;
 	size_t next_look, next_page, next_late; /* positions among the walks */
 	int64_t look_ms, page_ms, late_ms;      /* when each of the three is due */
+	int64_t actions_ms;                     /* when message_action is due */
 	uint64_t received;                      /* the consumer's count of received messages at the last page */
 	uint64_t finished;                      /* and of finished ones, at the last check for late walks */
 	relmq__purger purger;

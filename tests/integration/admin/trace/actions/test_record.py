@@ -108,6 +108,18 @@ class Record(Actions):
         self.assertNotIn("action-cut-short", self.call("relmq", "status"))
         self.assertIn("written", self.trace("m"))
 
+    def test_without_serve_a_consumer_purges_old_actions(self):
+        for msg_id in "ab":
+            self.in_queue(msg_id)
+            self.dlx("replay", "--yes", "--why", msg_id)
+        self.sql("UPDATE message_action SET seen_at = NOW() - INTERVAL 91 DAY WHERE why = 'a'")
+        idle = {"queue": "idle", "handler": {"kind": "sql", "statements": ["DO 1"]}}
+        config = {"consumer": {"queues": [idle]}, "dlx": {"queues": [{"queue": "idle"}]}}
+        self.call("relmq", "setup", config=config)
+        consumer = self.start("relmq-consumer", config=config, fail="purge.actions_ms=0")
+        self.until_sql("SELECT GROUP_CONCAT(COALESCE(why, msg_id)) FROM message_action", "b,b")
+        self.stop(consumer)
+
     def test_serve_purges_old_actions_with_their_messages(self):
         for msg_id in "ab":
             self.in_queue(msg_id)
