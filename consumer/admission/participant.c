@@ -155,8 +155,8 @@ static relmq_code look_for_steps(admission *a, bool *found, relmq__error *err)
 	return RELMQ_OK;
 }
 
-/* Call with the commands' ids claimed. A command's transaction may have committed a step and rolled back while the claim
- * waited for it. That is a conflict, after which the admission decides again. */
+/* Call with the commands' ids claimed. A command's transaction may have committed a step and rolled back while the
+ * claim waited for it. That is a conflict, after which the admission decides again. */
 static relmq_code check_no_new_steps(admission *a, relmq__error *err)
 {
 	bool found = false;

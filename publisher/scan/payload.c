@@ -12,6 +12,7 @@
 #include "db/list.h"
 #include "db/times.h"
 #include "publisher/scan/state.h"
+#include "publisher/store/settle.h"
 #include "records/message/envelope.h"
 
 enum {

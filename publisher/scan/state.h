@@ -209,13 +209,6 @@ void relmq__scan_build_new_rows(relmq__scan *s);
 /* Shows whether the outbox's row `o` has changed. */
 #define RELMQ__UPDATED_US "COALESCE(CAST(" RELMQ__DECIMAL_US("o.updated_at") " AS UNSIGNED), 0)"
 
-/* The row `o` was written for a later time, but is PENDING: under a BEFORE INSERT trigger, MySQL computes the default of
- * `status` as if next_retry_at were NULL. A row that was taken before the clock went back has a later updated_at, and
- * one that a person has reset after a refusal has a last_error. */
-#define RELMQ__IS_EARLY                                                                                      \
-	"(o.status = " RELMQ__SQL_PENDING " AND o.next_retry_at > NOW(6) AND o.next_retry_at > o.updated_at" \
-	" AND o.last_error IS NULL)"
-
 /** Makes those of the first `chosen` rows of scan->found SCHEDULED that are `early`, and adds their number to *count.
  *  Sends no statement if there are none. */
 [[nodiscard]] relmq_code relmq__take_schedule_early(

@@ -164,22 +164,16 @@ relmq_code relmq__take(relmq__scan *s, relmq__db *db, relmq__error *err)
 
 relmq_code relmq__take_schedule_early(relmq__scan *s, relmq__db *db, size_t chosen, size_t *count, relmq__error *err)
 {
-	size_t first = 0;
-	while (first < chosen && !s->found[first].early)
-		first++;
-	if (first == chosen)
+	relmq__buf ids = { 0 };
+	for (size_t i = 0; i < chosen; i++)
+		if (s->found[i].early)
+			relmq__list_number(&ids, s->found[i].id);
+	if (ids.len == 0 && !ids.failed)
 		return RELMQ_OK;
 
-	relmq__buf_reset(&s->sql);
-	relmq__list_begin(&s->sql, "UPDATE");
-	for (size_t i = first; i < chosen; i++)
-		if (s->found[i].early)
-			relmq__list_number(&s->sql, s->found[i].id);
-	relmq__list_end(&s->sql, RELMQ__LIST_ID,
-	    RELMQ__JOIN_BY_ID("message_outbox", "o") " SET o.status = " RELMQ__SQL_SCHEDULED " WHERE " RELMQ__IS_EARLY);
-
 	uint64_t changed = 0;
-	relmq_code code = relmq__db_run_short_wait(db, &s->sql, &changed, err);
+	relmq_code code = relmq__settle_make_scheduled(db, &s->sql, &ids, &changed, err);
 	*count += (size_t) changed;
+	relmq__buf_free(&ids);
 	return code;
 }

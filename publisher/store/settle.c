@@ -196,6 +196,15 @@ relmq_code relmq__settle_make_pending(relmq__db *db, relmq__buf *sql, const uint
 	return db->is_mariadb ? relmq__db_run(db, sql, NULL, err) : relmq__db_run_short_wait(db, sql, NULL, err);
 }
 
+relmq_code relmq__settle_make_scheduled(
+    relmq__db *db, relmq__buf *sql, const relmq__buf *ids, uint64_t *changed, relmq__error *err)
+{
+	relmq__buf_reset(sql);
+	relmq__list_join(sql, "UPDATE", ids, RELMQ__LIST_ID,
+	    RELMQ__JOIN_BY_ID("message_outbox", "o") " SET o.status = " RELMQ__SQL_SCHEDULED " WHERE " RELMQ__IS_EARLY);
+	return relmq__db_run_short_wait(db, sql, changed, err);
+}
+
 /* --- what others have locked --------------------------------------------------------- */
 
 /* Runs the query, and sets returned[i] for each row whose id it returns. */

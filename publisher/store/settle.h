@@ -37,4 +37,15 @@ bool relmq__settle_abandons(const relmq__row *row, const relmq__publisher_settin
 [[nodiscard]] relmq_code relmq__settle_make_pending(
     relmq__db *db, relmq__buf *sql, const uint64_t *ids, size_t n, relmq__error *err);
 
+/* The row `o` was written for a later time, but is PENDING: under a BEFORE INSERT trigger, MySQL computes the default
+ * of `status` as if next_retry_at were NULL. A row that was taken before the clock went back has a later updated_at,
+ * and one that a person has reset after a refusal has a last_error. */
+#define RELMQ__IS_EARLY                                                                                      \
+	"(o.status = " RELMQ__SQL_PENDING " AND o.next_retry_at > NOW(6) AND o.next_retry_at > o.updated_at" \
+	" AND o.last_error IS NULL)"
+
+/** Makes the rows of `ids`, a list of db/list.h, SCHEDULED if they are RELMQ__IS_EARLY. Waits a second for a lock. */
+[[nodiscard]] relmq_code relmq__settle_make_scheduled(
+    relmq__db *db, relmq__buf *sql, const relmq__buf *ids, uint64_t *changed, relmq__error *err);
+
 #endif

@@ -81,7 +81,7 @@ static inline unsigned relmq__http_files_version(const relmq__http_site *s)
 }
 /** Takes up what is new in headers_file and the TLS files. Call before a request. */
 void relmq__http_look_at_files(relmq__http_site *s);
-/** Call after that look. True: a file is unusable, so the call must not be made. The delivery has that as its reason. */
+/** Call after that look. True: a file is unusable, so no call may be made. The delivery has that as its reason. */
 bool relmq__http_blame_files(const relmq__http_request *r);
 /** Call for each request that ends. True: the files have newer credentials, which may get another answer. */
 bool relmq__http_has_newer_credentials(const relmq__http_request *r);

@@ -413,7 +413,7 @@ static const emit_case emits[] = {
 	    "needs Content-Type" },
 	{ "text/html", "Warning: x {\"verdict\":\"done\",\"order\":{\"verdict\":1}}", RELMQ_DONE, false, "" },
 	{ "text/html", "<p>Thanks {0}</p>", RELMQ_DONE, false, "" },
-	{ "text/html", "<!DOCTYPE html><script>a = {\"verdict\":\"guilty\"}</script>", RELMQ_DONE, false, "" },
+	{ "text/html", "<!DOCTYPE html><script>a = {\"verdict\":\"liable\"}</script>", RELMQ_DONE, false, "" },
 	{ "application/json", "", RELMQ_DONE, false, "" },
 	{ "application/json", "OK", RELMQ_DONE, false, "" },
 	{ "application/json", "{\"id\":123456789012345678901234567890}", RELMQ_DONE, false, "" },
