@@ -113,6 +113,7 @@ class Record(Actions):
             self.in_queue(msg_id)
             self.dlx("replay", "--yes", "--why", msg_id)
         self.sql("UPDATE message_action SET seen_at = NOW() - INTERVAL 91 DAY WHERE why = 'a'")
+        self.sql("DELETE FROM relmq_watch")  # another test of the class has run serve
         idle = {"queue": "idle", "handler": {"kind": "sql", "statements": ["DO 1"]}}
         config = {"consumer": {"queues": [idle]}, "dlx": {"queues": [{"queue": "idle"}]}}
         self.call("relmq", "setup", config=config)
