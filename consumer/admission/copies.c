@@ -113,9 +113,9 @@ static void list_id(relmq__buf *ids, size_t number, const relmq_delivery *d, boo
 	relmq__list_number(ids, in_table);
 }
 
-/* Drops each delivery in `ids` of which another copy has failed; true if any has got an outcome. message_failure does not show
- * a purge of a parking queue. So if the parking queue may lack the failed copy, the delivery is kept and listed in
- * `doubtful` (unless NULL), for the caller to look up in message_parked. */
+/* Drops each delivery in `ids` of which another copy has failed; true if any has got an outcome. message_failure does
+ * not show a purge of a parking queue. So if the parking queue may lack the failed copy, the delivery is kept, and
+ * listed in `doubtful` (unless NULL), for the caller to look up in message_parked. */
 static bool drop_listed(relmq__recorder *r, relmq__work_queue *q, relmq_delivery *const *ds, size_t n,
     const relmq__buf *ids, bool any_in_table, relmq__buf *doubtful)
 {

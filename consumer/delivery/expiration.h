@@ -1,5 +1,5 @@
-/* consumer/delivery/expiration.h - when a message's AMQP property `expiration` runs out. The broker judges only the time
- * in the work queue, and knows nothing of the outbox, a partition or message_deferred. Does no I/O.
+/* consumer/delivery/expiration.h - when a message's AMQP property `expiration` runs out. The broker judges only the
+ * time in the work queue, and knows nothing of the outbox, a partition or message_deferred. Does no I/O.
  *
  * `clock_us` is the time by the database's clock, since 1970. */
 #ifndef RELMQ_CONSUMER_DELIVERY_EXPIRATION_H

@@ -19,8 +19,8 @@ enum { RELMQ__PARKING_LIMITED = 1000 }; /* `native` of the error of a queue that
 
 /** As relmq__parking_open(), and sets `portion`. If messages are near the delivery limit, first publishes all to the
  *  queue again. That renewal logs a warning, and takes as long as a replay of the whole queue; its failure is only a
- *  warning too. Sets `limit` to IGNORE if the queue has no limit or its renewal has failed. Reads nothing, and fails, if
- *  the queue may have a limit and the broker takes no message. */
+ *  warning too. Sets `limit` to IGNORE if the queue has no limit or its renewal has failed. Reads nothing, and fails,
+ *  if the queue may have a limit and the broker takes no message. */
 [[nodiscard]] relmq_code relmq__limit_open(relmq__parking *p, const relmq__rabbitmq_settings *settings,
     const char *work_queue, uint64_t portion, relmq__limit *limit, relmq__error *err);
 /** As relmq__parking_close(). Then renews the queue if the session has met a message near the delivery limit. */

@@ -5,9 +5,9 @@
  * follower as done, that dead letter and all earlier ones are *overtaken*. A follower is written before its effect, so
  * no crash hides an effect. The messages of a key run one at a time, so a key needs only one follower.
  *
- * A message is not watched if a later one could run without a note: the broker or an earlier release has parked it, such
- * a release runs beside, or a command has parked it while a consumer gets its key from the broker. For such a message,
- * the newest rows of the inbox are searched.
+ * A message is not watched if a later one could run without a note: the broker or an earlier release has parked it,
+ * such a release runs beside, or a command has parked it while a consumer gets its key from the broker. For such a
+ * message, the newest rows of the inbox are searched.
  *
  * All statements run outside a transaction. `consumer` is a queue's name in the inbox. */
 #ifndef RELMQ_RECORDS_WAITING_OVERTAKING_H
