@@ -6,6 +6,7 @@
 #include "base/fit.h"
 #include "consumer/delivery/identity.h"
 #include "consumer/delivery/once_per.h"
+#include "consumer/handlers/factory.h"
 #include "consumer/handlers/sql/sql.h"
 #include "consumer/handlers/sql/statement.h"
 #include "settings/config.h"
@@ -124,7 +125,7 @@ relmq_code relmq__consumer_prepare(
     const relmq__consumer_queue *q, relmq__db *db, void (*warn)(const char *line), relmq__error *err)
 {
 	relmq__handler *h = NULL;
-	relmq_code code = relmq__handler_sql_open(&h, &q->handler, err);
+	relmq_code code = relmq__sql_factory.open(&h, NULL, q, err);
 	if (code == RELMQ_OK) {
 		relmq__handler_sql_warn(h, q, db, warn);
 		code = h->ops->check(h, db, err);

@@ -6,8 +6,7 @@
 #include "db/session.h"
 #include "settings/config.h"
 
-/** Adds an error to `notes` for each mistake, and a warning for a parameter inside quotes or in JSON_TABLE. Contacts no
- *  server. */
+/** Adds an error to `notes` for each mistake. Contacts no server. */
 void relmq__consumer_review(const relmq__settings *s, relmq__config_notes *notes);
 /** Has the server prepare the statements of an sql handler, as a consumer does at its start. RELMQ_ECONFIG names the
  *  first statement that the server refuses. For `relmq setup`: also prints the warnings about the statements. */

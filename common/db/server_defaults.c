@@ -126,9 +126,14 @@ void relmq__db_close_if_outdated(relmq__db *db)
 
 /* --- the time zone ---------------------------------------------------------------------------- */
 
+static bool is_unset(const char *zone)
+{
+	return zone == NULL || zone[0] == '\0';
+}
+
 bool relmq__zone_is_utc(const char *zone)
 {
-	return zone == NULL || strcasecmp(zone, "UTC") == 0;
+	return is_unset(zone) || strcasecmp(zone, "UTC") == 0;
 }
 
 /* The value of the variable time_zone for a queue's key; "" for UTC, whose name a server knows only from its tables. */
@@ -151,10 +156,35 @@ relmq_code relmq__db_hold_zone(relmq__db *db, const char *zone, relmq__error *er
 	return code;
 }
 
+/* The server's zone is compared at two times of the year, because London has UTC only in winter. */
+static relmq_code compare_with_utc(relmq__db *db, int64_t *differs, relmq__error *err)
+{
+	return relmq__db_number(db, 0, differs, err,
+	    "SELECT MAX(CONVERT_TZ(t, '+00:00', %s:text) <> t)"
+	    " FROM (SELECT NOW() AS t UNION SELECT NOW() + INTERVAL 6 MONTH) times",
+	    db->server_defaults.time_zone);
+}
+
+/* Only the application knows whether its DATETIME columns have the server's local time, or UTC. */
+static relmq_code require_utc_server(relmq__db *db, relmq__error *err)
+{
+	int64_t differs = 0;
+	relmq_code code = compare_with_utc(db, &differs, err);
+	if (code != RELMQ_OK || differs == 0)
+		return code;
+
+	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+	    "the server's time zone %s is not UTC, so NOW() and DATETIME columns could be hours off; give the queue"
+	    " \"time_zone\": \"server\" if your application stores local time, or \"time_zone\": \"UTC\"",
+	    db->server_defaults.time_zone);
+}
+
 relmq_code relmq__db_check_zone(relmq__db *db, const char *zone, relmq__error *err)
 {
 	const char *value = zone_value(db, zone);
 	int64_t is_known = 0;
+	if (is_unset(zone))
+		return require_utc_server(db, err);
 	if (value[0] == '\0')
 		return RELMQ_OK;
 
@@ -167,17 +197,11 @@ relmq_code relmq__db_check_zone(relmq__db *db, const char *zone, relmq__error *e
 	    value);
 }
 
-/* A zone is compared at two times of the year, because London has UTC only in winter. */
 bool relmq__server_zone_differs(relmq__db *db)
 {
 	int64_t differs = 0;
 	relmq__error ignored; /* a lost session fails the caller's next statement too */
-
-	relmq_code code = relmq__db_number(db, 0, &differs, &ignored,
-	    "SELECT MAX(CONVERT_TZ(t, '+00:00', %s:text) <> t)"
-	    " FROM (SELECT NOW() AS t UNION SELECT NOW() + INTERVAL 6 MONTH) times",
-	    db->server_defaults.time_zone);
-	return code == RELMQ_OK && differs != 0;
+	return compare_with_utc(db, &differs, &ignored) == RELMQ_OK && differs != 0;
 }
 
 bool relmq__db_zone_has_summer_time(relmq__db *db, const char *zone)
@@ -246,26 +270,15 @@ relmq_code relmq__db_restore_level(relmq__db *db, const char *sql, size_t len, r
 
 /* --- warnings --------------------------------------------------------------------------------- */
 
-void relmq__server_defaults_compare(relmq__db *db, bool in_utc, void (*warn)(const char *line))
+void relmq__server_defaults_compare(const relmq__db *db, void (*warn)(const char *line))
 {
-	const char *zone = db->server_defaults.time_zone, *modes = db->server_defaults.lacking_modes;
-	char line[sizeof(db->server_defaults) + 200];
+	const char *modes = db->server_defaults.lacking_modes;
+	char line[sizeof(db->server_defaults.lacking_modes) + 200];
+	if (modes[0] == '\0')
+		return;
 
-	bool zone_differs = false;
-	if (in_utc)
-		zone_differs = relmq__server_zone_differs(db);
-	if (zone_differs) {
-		(void) relmq__fit_text(line, sizeof(line),
-		    "handlers run in UTC, but other sessions in the time zone %s, so NOW(), CURDATE() and the defaults of"
-		    " DATETIME columns differ; if a handler needs local time, give its queue \"time_zone\": \"server\"",
-		    zone);
-		warn(line);
-	}
-
-	if (modes[0] != '\0') {
-		(void) relmq__fit_text(line, sizeof(line),
-		    "handlers run without the server's sql_mode %s; put a statement that relies on it into a procedure",
-		    modes + 1);
-		warn(line);
-	}
+	(void) relmq__fit_text(line, sizeof(line),
+	    "handlers run without the server's sql_mode %s; put a statement that relies on it into a procedure",
+	    modes + 1);
+	warn(line);
 }

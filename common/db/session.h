@@ -52,7 +52,8 @@ typedef struct relmq__db {
 	struct {                      /* for a session that handlers use */
 		bool tracked;         /* the server flags each result whose statement has changed the session */
 		bool changed;
-		int64_t count; /* the server's count of statements that change a session; 0: not known */
+		bool lists_variables; /* the server shows the session its user variables, and it has begun with none */
+		int64_t count;        /* the server's count of statements that change a session; 0: not known */
 		int64_t limit_ms, own_limit_ms; /* MariaDB's max_statement_time: as relmq set it; the account's own */
 		bool may_hold_locks;            /* a handler has run since the named locks were last freed */
 		int64_t freed_locks_ms;         /* when that was */
@@ -255,7 +256,8 @@ void relmq__db_close_if_outdated(relmq__db *db);
 [[nodiscard]] relmq_code relmq__db_hold_level(relmq__db *db, relmq__isolation_level level, relmq__error *err);
 /** Gives the session a queue's `time_zone`. Call after relmq__db_hold_level(); the zone is held as long. */
 [[nodiscard]] relmq_code relmq__db_hold_zone(relmq__db *db, const char *zone, relmq__error *err);
-/** @retval RELMQ_ECONFIG with RELMQ_F_FATAL: the server does not know this value of a queue's `time_zone` */
+/** @retval RELMQ_ECONFIG with RELMQ_F_FATAL: the server does not know this value of a queue's `time_zone`, or the value
+ *  is empty although new sessions are not in UTC */
 [[nodiscard]] relmq_code relmq__db_check_zone(relmq__db *db, const char *zone, relmq__error *err);
 /** Whether a value of a queue's `time_zone` leaves the session as it is. */
 bool relmq__zone_is_utc(const char *zone);
@@ -272,9 +274,8 @@ static inline void relmq__db_release_level(relmq__db *db)
 /** For relmq__db_send(): returns to READ COMMITTED if `sql` needs that. */
 [[nodiscard]] relmq_code relmq__db_restore_level(relmq__db *db, const char *sql, size_t len, relmq__error *err);
 
-/** Calls `warn` for the modes of the server that a handler does not get. With `in_utc`, for a handler without a
- *  `time_zone`, also if the server has another zone. */
-void relmq__server_defaults_compare(relmq__db *db, bool in_utc, void (*warn)(const char *line));
+/** Calls `warn` for the modes of the server that a handler does not get. */
+void relmq__server_defaults_compare(const relmq__db *db, void (*warn)(const char *line));
 
 /* --- timeout.c ------------------------------------------------------------------------------- */
 

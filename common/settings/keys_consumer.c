@@ -185,11 +185,11 @@ const relmq__config_key relmq__consumer_queue_keys[] = {
 	    WHEN_SAFE("in each updated process"),
 	    .help = "sql, plugin: the isolation level of the handler's transaction. server: the level that a new "
 	            "session gets" },
-	{ "time_zone", TEXT(consumer_queue, time_zone), .fallback = "UTC", .min = 1, .max = 64,
-	    WHEN_SAFE("in each updated process"),
+	{ "time_zone", TEXT(consumer_queue, time_zone), .fallback = "", .max = 64, WHEN_SAFE("in each updated process"),
 	    .help =
 	        "sql, plugin: the handler's time zone, for NOW() and DATETIME columns. UTC; server: the zone that a "
-	        "new session gets; an offset such as +08:00; or a name such as Asia/Shanghai" },
+	        "new session gets; an offset such as +08:00; or a name such as Asia/Shanghai; empty: UTC, but "
+	        "refused if the server has another zone" },
 	{ "batch_max", INT(consumer_queue, batch_max), .fallback = "0", .min = 0, .max = 1000,
 	    WHEN_SAFE("in each updated process; see also prefetch"),
 	    .help = "Maximum number of this queue's messages in one transaction; 0: consumer.batch_max, "

@@ -36,18 +36,12 @@ const char *relmq__handler_session_zone(const relmq__work_queue *q)
 void relmq__handler_session_compare(
     const relmq__work_queue *queues, size_t count, relmq__db *db, void (*warn)(const char *line))
 {
-	bool any = false, any_in_utc = false;
-
-	for (const relmq__work_queue *q = queues; q < queues + count; q++) {
-		if (!runs_users_sql(q))
-			continue;
-		any = true;
-		if (relmq__zone_is_utc(q->settings->time_zone))
-			any_in_utc = true;
-	}
+	bool any = false;
+	for (const relmq__work_queue *q = queues; q < queues + count; q++)
+		any = any || runs_users_sql(q);
 
 	if (any)
-		relmq__server_defaults_compare(db, any_in_utc, warn);
+		relmq__server_defaults_compare(db, warn);
 }
 
 /* At its default, handler_timeout neither bounds a function, nor shortens the read time-out of a statement. */

@@ -96,8 +96,8 @@ typedef enum relmq_verdict {
  * `tx` has the isolation level of a new session. The queue's
  * key `isolation` chooses another. In these points `tx`, and a step's connection, differ from a new session:
  *
- *   - time_zone is UTC, also for NOW(), unless the queue has the key `time_zone`. relmq cannot see which zone the
- *     application's driver chooses.
+ *   - time_zone is UTC, also for NOW(), unless the queue has the key `time_zone`. A server in another zone requires
+ *     that key. relmq cannot see which zone the application's driver chooses.
  *   - sql_mode is strict, and lacks modes such as ANSI_QUOTES, because relmq's own statements share the session.
  *   - Text is UTF-8, as after SET NAMES utf8mb4: character_set_client, character_set_connection, character_set_results
  *     and collation_connection.

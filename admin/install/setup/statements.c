@@ -17,14 +17,11 @@ void relmq__setup_statements(const relmq__settings *s)
 
 	relmq__db db = { 0 };
 	relmq__error err = {};
-	bool any_in_utc = false;
 
 	for (const relmq__consumer_queue *q = s->consumer.queues; q < s->consumer.queues + s->consumer.queue_count;
 	     q++) {
 		if (relmq__handler_kind_is_external(q->handler.kind) || q->handler.kind == RELMQ__HANDLER_SAGA)
 			continue;
-		if (relmq__zone_is_utc(q->time_zone))
-			any_in_utc = true;
 
 		relmq_code code =
 		    db.mysql != NULL ? RELMQ_OK : relmq__db_open_any(&db, &mysql, LOCK_WAIT_S, false, &err);
@@ -44,6 +41,6 @@ void relmq__setup_statements(const relmq__settings *s)
 	}
 
 	if (db.mysql != NULL)
-		relmq__server_defaults_compare(&db, any_in_utc, warn);
+		relmq__server_defaults_compare(&db, warn);
 	relmq__db_close(&db);
 }

@@ -52,6 +52,7 @@ typedef struct relmq__sql_type {
 	int places;      /* digits behind the point; -1: any number */
 	char *members;   /* owned; for CHOICE: "enum('a','b')", if known */
 	bool is_binary;  /* for TEXT: BLOB, VARBINARY and their like */
+	bool is_instant; /* for DATETIME: a TIMESTAMP, for which the server takes a local time back to UTC */
 	bool as_doubles; /* for TEXT: the server compares it with a number as two doubles */
 } relmq__sql_type;
 

@@ -2,6 +2,7 @@
  * author hardly expects. Reads only their tokens, so it does not see into routines and triggers. */
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/error.h"
 #include "consumer/handlers/sql/statement.h"
@@ -45,24 +46,53 @@ relmq_code relmq__sql_check_values(const relmq__sql_statement *s, relmq__error *
 
 /* --- the time zone ---------------------------------------------------------------------------- */
 
-/* Whether a SET assigns the session's time_zone, with any of its prefixes. SET STATEMENT of MariaDB counts too. */
-static bool sets_time_zone(const relmq__sql_tokens *s)
+static bool is_string(relmq__sql_token t, const char *text)
+{
+	return t.kind == RELMQ__SQL_QUOTED && t.len == strlen(text) + 2 && strncasecmp(t.at + 1, text, t.len - 2) == 0;
+}
+
+/* Whether a SET gives the session's time_zone, with any of its prefixes, another value than UTC. SET STATEMENT of
+ * MariaDB counts too. */
+static bool leaves_utc(const relmq__sql_tokens *s)
 {
 	if (!relmq__sql_among(s, 1, "SET"))
 		return false;
 
-	for (int i = 2; i <= s->count; i++) {
-		relmq__sql_token t = relmq__sql_at(s, i).token;
+	for (int i = 2; i <= s->count && !relmq__sql_among(s, i, "FOR"); i++) {
+		relmq__sql_token t = relmq__sql_at(s, i).token, value = relmq__sql_at(s, i + 2).token;
 		bool names_it = relmq__sql_is_word(t, "TIME_ZONE") || relmq__sql_is_word(t, "@@TIME_ZONE");
-		if (names_it && relmq__sql_among(s, i + 1, "= :="))
+		bool is_utc = is_string(value, "+00:00") || is_string(value, "UTC");
+		if (names_it && relmq__sql_at(s, i).parent == 0 && relmq__sql_among(s, i + 1, "= :=") && !is_utc)
 			return true;
 	}
 	return false;
 }
 
+/* Whether a parameter becomes local time by its named type, and goes on by a variable or a derived table. */
+static bool carries_local_time(const relmq__sql_statement *all, size_t count)
+{
+	for (const relmq__sql_statement *st = all; st < all + count; st++)
+		for (size_t i = 0; i < st->text.count; i++) {
+			relmq__sql_cast_kind cast = st->text.parts[i].cast;
+			bool is_time =
+			    cast == RELMQ__CAST_DATETIME || cast == RELMQ__CAST_EPOCH_S || cast == RELMQ__CAST_EPOCH_MS;
+			if (is_time && st->uses[i].role == RELMQ__SQL_OTHER && !st->uses[i].is_converted)
+				return true;
+		}
+	return false;
+}
+
+/* Whether the CONVERT_TZ at `i` takes its time for one of the queue's zone. */
+static bool converts_from_local_time(const relmq__sql_tokens *s, int i, const char *zone)
+{
+	relmq__sql_token from = relmq__sql_at(s, relmq__sql_item(s, i + 1, 1).last).token;
+	return relmq__sql_is_word(from, "TIME_ZONE") || relmq__sql_is_word(from, "@@TIME_ZONE") ||
+	    is_string(from, zone);
+}
+
 /* Only a parameter inside CONVERT_TZ() arrives in UTC. One that gets there by a variable or a derived table is local
  * time already. */
-static bool converts_twice(const relmq__sql_tokens *s)
+static bool converts_twice(const relmq__sql_tokens *s, const char *zone)
 {
 	bool selects_parameter = false, converts_name = false;
 
@@ -72,7 +102,7 @@ static bool converts_twice(const relmq__sql_tokens *s)
 		    relmq__sql_among(s, node.parent + 1, "SELECT"))
 			selects_parameter = true;
 
-		if (!relmq__sql_among(s, i, "CONVERT_TZ"))
+		if (!relmq__sql_among(s, i, "CONVERT_TZ") || converts_from_local_time(s, i, zone))
 			continue;
 		relmq__sql_token first = relmq__sql_at(s, i + 2).token;
 		if (first.at[0] == '@')
@@ -83,15 +113,56 @@ static bool converts_twice(const relmq__sql_tokens *s)
 	return selects_parameter && converts_name;
 }
 
+static bool computes_time(const relmq__sql_tokens *s)
+{
+	static const char words[] = "INTERVAL TIMESTAMPADD ADDDATE ADDTIME FROM_UNIXTIME NOW SYSDATE CURRENT_TIMESTAMP"
+	                            " LOCALTIME LOCALTIMESTAMP UTC_TIMESTAMP";
+	for (int i = 1; i <= s->count; i++)
+		if (relmq__sql_among(s, i, words) || relmq__sql_at(s, i).token.at[0] == '@')
+			return true;
+	return false;
+}
+
 /* A hint is a comment, so the text is searched, and not its tokens. */
-static bool schedules_in_local_time(
-    const relmq__sql_statement *statement, const relmq__consumer_queue *q, relmq__db *db)
+static bool schedules_in_local_time(const relmq__sql_statement *statement, const relmq__sql_tokens *s)
 {
 	const char *sql = statement->text.sql;
-	if (!statement->counts_changes || strcasestr(sql, "next_retry_at") == NULL ||
-	    strcasestr(sql, "time_zone") != NULL)
-		return false;
-	return relmq__db_zone_has_summer_time(db, q->time_zone);
+	bool schedules = strcasestr(sql, "message_outbox") != NULL && strcasestr(sql, "next_retry_at") != NULL;
+	return statement->counts_changes && schedules && computes_time(s) && strcasestr(sql, "time_zone") == NULL;
+}
+
+static const char *harm_of_zone(
+    const relmq__sql_statement *all, size_t index, const relmq__sql_tokens *s, const char *zone, relmq__db *db)
+{
+	if (relmq__zone_is_utc(zone) && leaves_utc(s))
+		return "it sets time_zone, but parameters still arrive in UTC, so a TIMESTAMP column would get a wrong"
+		       " time; remove the SET, and give the queue the key \"time_zone\"";
+	if (relmq__zone_is_utc(zone))
+		return NULL;
+
+	if (carries_local_time(all, index + 1) && converts_twice(s, zone))
+		return "a time from the message is in the queue's time_zone already, so CONVERT_TZ() would convert it"
+		       " twice; remove the call, or write the parameter directly into it";
+	if (!schedules_in_local_time(&all[index], s))
+		return NULL;
+	if (relmq__db_zone_has_summer_time(db, zone))
+		return "it sets next_retry_at in a zone with summer time, so it would fail or be an hour off when the"
+		       " clocks change; run this statement in UTC: see \"Use local time\" in the guide to handlers";
+	return NULL;
+}
+
+/* --- the refusals ----------------------------------------------------------------------------- */
+
+relmq_code relmq__sql_check_session(
+    relmq__db *db, const relmq__sql_statement *all, size_t index, const char *zone, relmq__error *err)
+{
+	relmq__sql_tokens s;
+	if (!relmq__sql_tokens_read(&s, &all[index].text))
+		return relmq__fail_nomem(err);
+
+	const char *harm = harm_of_zone(all, index, &s, zone, db);
+	free(s.nodes);
+	return harm != NULL ? relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL, "%s", harm) : RELMQ_OK;
 }
 
 /* --- locks ------------------------------------------------------------------------------------ */
@@ -188,27 +259,6 @@ static bool inherits_locking_reads(const relmq__consumer_queue *q, const relmq__
 	    (level == RELMQ__LEVEL_REPEATABLE_READ || level == RELMQ__LEVEL_SERIALIZABLE);
 }
 
-/* --- the warnings ----------------------------------------------------------------------------- */
-
-static const char *harm_of_zone(
-    const relmq__sql_statement *statement, const relmq__sql_tokens *s, const relmq__consumer_queue *q, relmq__db *db)
-{
-	if (relmq__zone_is_utc(q->time_zone) && sets_time_zone(s))
-		return "it sets time_zone, but parameters still arrive in UTC, so a TIMESTAMP column gets a wrong"
-		       " time unless CONVERT_TZ() corrects it; remove the SET, and give the queue the key"
-		       " \"time_zone\"";
-	if (relmq__zone_is_utc(q->time_zone))
-		return NULL;
-
-	if (converts_twice(s))
-		return "a time from the message is in the queue's time_zone already, so CONVERT_TZ() would convert it"
-		       " twice; remove the call, or write the parameter directly into it";
-	if (schedules_in_local_time(statement, q, db))
-		return "it sets next_retry_at in a zone with summer time, so it fails or is an hour off when the"
-		       " clocks change; run this statement in UTC: see \"Use local time\" in the guide to handlers";
-	return NULL;
-}
-
 static const char *harm_of_locks(const relmq__sql_tokens *s, const relmq__consumer_queue *q, const relmq__db *db)
 {
 	if (!inherits_locking_reads(q, db) || !locks_what_it_reads(s))
@@ -223,15 +273,13 @@ static const char *harm_of_locks(const relmq__sql_tokens *s, const relmq__consum
 	       " those locks";
 }
 
-const char *relmq__sql_harm(const relmq__sql_statement *statement, const relmq__consumer_queue *q, relmq__db *db)
+const char *relmq__sql_locks_warning(
+    const relmq__sql_statement *statement, const relmq__consumer_queue *q, const relmq__db *db)
 {
 	relmq__sql_tokens s;
 	(void) relmq__sql_tokens_read(&s, &statement->text); /* without memory there are no tokens, and no warning */
 
-	const char *harm = harm_of_zone(statement, &s, q, db);
-	if (harm == NULL)
-		harm = harm_of_locks(&s, q, db);
-
+	const char *harm = harm_of_locks(&s, q, db);
 	free(s.nodes);
 	return harm;
 }

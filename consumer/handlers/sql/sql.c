@@ -22,7 +22,8 @@
 
 /* A check of the clock costs the server a statement. So it follows every eighth message while messages are quick. */
 enum { QUICK_US = 1000, QUICK_STRIDE = 8 };
-enum { NAME_SIZE = 300 }; /* of a statement, for people */
+enum { OFFSETS_VERSION = 80019 }; /* the first MySQL that reads an offset behind a time */
+enum { NAME_SIZE = 300 };         /* of a statement, for people */
 
 typedef relmq__sql_set statements;
 
@@ -33,6 +34,7 @@ typedef struct sql_handler {
 	bool strict, unbatched;
 	atomic_bool quick; /* the last batch took less than QUICK_US for each message */
 	relmq__source type_from;
+	const char *zone; /* borrowed: the queue's time_zone; NULL: UTC */
 	const relmq__sql_observer *observer;
 } sql_handler;
 
@@ -176,7 +178,10 @@ static relmq_verdict run_batch(relmq__handler *base, relmq_delivery **ds, size_t
 		.stride = h->quick ? QUICK_STRIDE : 1,
 		.observer = h->observer,
 		.may_repeat = ds[0]->txn.opening != NULL && atomic_load(&base->is_self_contained),
-		.source = { .strict = h->strict, .has_zone = db->time_zone[0] != '\0' } };
+		.source = { .strict = h->strict,
+		    .has_zone = db->time_zone[0] != '\0',
+		    .has_named_zone = db->time_zone[0] != '\0' && strchr("+-", db->time_zone[0]) == NULL,
+		    .takes_offsets = !db->is_mariadb && mysql_get_server_version(db->mysql) >= OFFSETS_VERSION } };
 
 	relmq__sql_batch_begin(&b);
 	while (b.added < n && !b.closed) {
@@ -266,7 +271,7 @@ void relmq__handler_sql_warn(
 
 	for (const statements *s = h->sets; s < h->sets + h->count; s++)
 		for (size_t i = 0; i < s->count; i++) {
-			const char *harm = relmq__sql_harm(&s->all[i], q, db);
+			const char *harm = relmq__sql_locks_warning(&s->all[i], q, db);
 			if (harm == NULL)
 				continue;
 			(void) relmq__fit_text(
@@ -304,6 +309,8 @@ static relmq_code check(relmq__handler *base, relmq__db *db, relmq__error *err)
 	for (const statements *s = h->sets; s < h->sets + h->count; s++) {
 		for (size_t i = 0; i < s->count; i++) {
 			relmq_code code = relmq__sql_check_values(&s->all[i], &why);
+			if (code == RELMQ_OK)
+				code = relmq__sql_check_session(db, s->all, i, h->zone, &why);
 			if (code == RELMQ_OK)
 				code = check_statement(db, &s->all[i].text, &why);
 			if (code == RELMQ_OK)
@@ -437,7 +444,10 @@ static relmq_code open_sql(
     relmq__handler **out, const relmq__settings *s, const relmq__consumer_queue *q, relmq__error *err)
 {
 	(void) s;
-	return relmq__handler_sql_open(out, &q->handler, err);
+	relmq_code code = relmq__handler_sql_open(out, &q->handler, err);
+	if (code == RELMQ_OK)
+		((sql_handler *) *out)->zone = q->time_zone;
+	return code;
 }
 
 const relmq__handler_factory relmq__sql_factory = { .open = open_sql };

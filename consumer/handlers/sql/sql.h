@@ -9,8 +9,8 @@
 [[nodiscard]] relmq_code relmq__handler_sql_open(
     relmq__handler **out, const relmq__handler_settings *settings, relmq__error *err);
 
-/** For setup and `relmq try`: calls `warn` for each statement that would do harm in the session that the queue `q` gets
- *  from the server of `db`. Sends nothing. */
+/** For setup and `relmq try`: calls `warn` for each statement that would lock what it reads in the session that the
+ *  queue `q` gets from the server of `db`. Sends nothing. */
 void relmq__handler_sql_warn(
     const relmq__handler *base, const relmq__consumer_queue *q, relmq__db *db, void (*warn)(const char *line));
 

@@ -67,8 +67,13 @@ void relmq__sql_types_free(relmq__sql_type *types, size_t count);
 
 /** RELMQ_ECONFIG if the statement's text shows that it would store a wrong value. No I/O. */
 [[nodiscard]] relmq_code relmq__sql_check_values(const relmq__sql_statement *s, relmq__error *err);
-/** A warning, if the statement would do harm in the session that queue `q` gets from the server of `db`; else NULL. */
-const char *relmq__sql_harm(const relmq__sql_statement *s, const relmq__consumer_queue *q, relmq__db *db);
+/** RELMQ_ECONFIG if all[index] would give a wrong value in the session that a queue with this `time_zone` gets from the
+ *  server of `db`. */
+[[nodiscard]] relmq_code relmq__sql_check_session(
+    relmq__db *db, const relmq__sql_statement *all, size_t index, const char *zone, relmq__error *err);
+/** A warning, if the statement would lock the rows that it reads in the session of queue `q`; else NULL. */
+const char *relmq__sql_locks_warning(
+    const relmq__sql_statement *statement, const relmq__consumer_queue *q, const relmq__db *db);
 
 /* --- procedures.c ---------------------------------------------------------------------------- */
 

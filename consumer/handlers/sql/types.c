@@ -113,6 +113,8 @@ static void read_name(type_query *a, const char *name, relmq__sql_type *type)
 	type->is_binary =
 	    type->family == RELMQ__FAMILY_TEXT && (strstr(name, "blob") != NULL || strstr(name, "binary") != NULL);
 
+	type->is_instant = strncasecmp(name, "timestamp", strlen("timestamp")) == 0;
+
 	bool is_time = type->family == RELMQ__FAMILY_DATETIME || type->family == RELMQ__FAMILY_TIME;
 	bool is_real = type->family == RELMQ__FAMILY_FLOAT || type->family == RELMQ__FAMILY_DOUBLE;
 	const char *places = strchr(name, is_time ? '(' : ',');
@@ -218,6 +220,7 @@ static void ask_use(type_query *a, const relmq__sql_use *use, relmq__sql_type *t
 		type->family = family_of_field(f);
 		type->places = f->decimals < NOT_FIXED ? (int) f->decimals : -1;
 		type->is_binary = f->charsetnr == BINARY_SET && type->family == RELMQ__FAMILY_TEXT;
+		type->is_instant = f->type == MYSQL_TYPE_TIMESTAMP;
 		type->as_doubles = !a->db->is_mariadb;
 	}
 

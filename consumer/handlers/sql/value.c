@@ -57,19 +57,65 @@ static void add_bytes(relmq__buf *out, MYSQL *mysql, const char *bytes, size_t l
 	}
 }
 
+/* What a time needs if it may lie in the hour that the clocks repeat, where two instants have the same local time. */
+typedef enum ambiguity {
+	IS_HARMLESS,  /* only the local time counts, as in a DATETIME */
+	NEEDS_OFFSET, /* the offset tells the server which instant is meant */
+	MUST_RETURN,  /* the server must take the local time back to this instant */
+	MUST_BE_ONLY  /* no other instant may have this local time, because the server compares local times */
+} ambiguity;
+
+/* A value whose column is not known may end in a TIMESTAMP. */
+static ambiguity ambiguity_of(const relmq__sql_source *s, const relmq__sql_part *param, const datum *v)
+{
+	const relmq__sql_use *use = &s->uses[param - s->parts];
+	const relmq__sql_type *type = &s->types[param - s->parts];
+
+	if (!s->has_named_zone || v->kind == RELMQ__VALUE_JSON)
+		return IS_HARMLESS;
+	if (!type->is_instant)
+		return use->role == RELMQ__SQL_OTHER ? MUST_RETURN : IS_HARMLESS;
+
+	if (use->role == RELMQ__SQL_STORED)
+		return s->takes_offsets ? NEEDS_OFFSET : MUST_RETURN;
+	return use->role == RELMQ__SQL_PASSED ? MUST_RETURN : MUST_BE_ONLY;
+}
+
+#define TO_LOCAL(time) "CONVERT_TZ(" time ", '+00:00', @@time_zone)"
+
+/* Writes the instant as a string. Only the server knows the zone, so the statement itself tests the local time. If that
+ * is ambiguous, the string is a sentence, which the server quotes when it refuses it as a time. */
+static void add_unless_ambiguous(relmq__buf *out, const char *utc, ambiguity needs)
+{
+	relmq__sql_addf(out, "IF(CONVERT_TZ(" TO_LOCAL("%s:text") ", @@time_zone, '+00:00') = %s:text", utc, utc);
+	if (needs == MUST_BE_ONLY)
+		relmq__sql_addf(
+		    out, " AND " TO_LOCAL("%s:text + INTERVAL 1 HOUR") " <> " TO_LOCAL("%s:text"), utc, utc);
+	relmq__sql_addf(out, ", %s:text, 'a time of the repeated hour, which a TIMESTAMP can get only in UTC')", utc);
+}
+
 /* Writes an instant as the session's local time. CONVERT_TZ() leaves a time unchanged that no TIMESTAMP could hold, so
  * such a time gets the offset that its month has in the nearest year that works. CONCAT() makes the result text, as any
  * other time is. */
-static void add_local_time(relmq__buf *out, const char *utc)
+static void add_local_time(relmq__buf *out, const char *utc, ambiguity needs)
 {
 	enum { FIRST_YEAR = 1971, LAST_YEAR = 2037 };
 	long year = strtol(utc, NULL, 10);
 	const char *point = strchr(utc, '.');
 	size_t places = point != NULL ? strlen(point + 1) : 0;
 
+	if (year >= FIRST_YEAR && year <= LAST_YEAR && needs == NEEDS_OFFSET) {
+		relmq__sql_addf(out, "CONCAT(%s:text, '+00:00')", utc);
+		return;
+	}
+
 	if (year >= FIRST_YEAR && year <= LAST_YEAR) {
-		relmq__sql_addf(
-		    out, "CONCAT(CONVERT_TZ(CAST(%s:text AS DATETIME(%zu)), '+00:00', @@time_zone))", utc, places);
+		relmq__buf_adds(out, "CONCAT(CONVERT_TZ(CAST(");
+		if (needs == IS_HARMLESS)
+			relmq__sql_addf(out, "%s:text", utc);
+		else
+			add_unless_ambiguous(out, utc, needs);
+		relmq__buf_addf(out, " AS DATETIME(%zu)), '+00:00', @@time_zone))", places);
 		return;
 	}
 
@@ -291,7 +337,7 @@ void relmq__sql_value(relmq__buf *out, const relmq__sql_part *param, void *sourc
 		out->failed = true;
 	} else if (wrong == NULL && v.is_for_zone && v.instant[0] != '\0') {
 		relmq__buf_adds(out, v.kind == RELMQ__VALUE_JSON ? "JSON_QUOTE(" : "(");
-		add_local_time(out, v.instant);
+		add_local_time(out, v.instant, ambiguity_of(s, param, &v));
 		relmq__buf_adds(out, ")");
 	} else if (wrong == NULL) {
 		add_literal(out, s->escaping, &v);

@@ -13,9 +13,11 @@
 #include "mq/amqp.h"
 
 typedef struct relmq__sql_source {
-	MYSQL *escaping; /* the session for which long values are escaped; NULL: they are sent as hex too */
-	bool strict;     /* a header or a path that the message does not have is a fault */
-	bool has_zone;   /* the session has the queue's time_zone, which is not UTC */
+	MYSQL *escaping;     /* the session for which long values are escaped; NULL: they are sent as hex too */
+	bool strict;         /* a header or a path that the message does not have is a fault */
+	bool has_zone;       /* the session has the queue's time_zone, which is not UTC */
+	bool has_named_zone; /* that zone is no fixed offset, so it may repeat an hour */
+	bool takes_offsets;  /* the server stores a time with an offset in a TIMESTAMP as that very instant */
 
 	/* The statement being rendered: its parts, and for each part its use and type. */
 	const relmq__sql_part *parts;

@@ -86,6 +86,7 @@ class TimeZone(Shop):
         zone = self.new_zone(now_s + 1800, now_s + 200 * 86400)
         remind = " INTO message_outbox (routing_key, payload, next_retry_at) VALUES ('q', '', NOW(6) + INTERVAL 2 HOUR)"
         self.assertIn("sets next_retry_at in a zone with summer time", self.use("INSERT" + remind, time_zone=zone))
+        self.assertIn("summer time", self.call("relmq-consumer", status=2))
         self.assertNotIn("summer time", self.use("INSERT" + remind, time_zone="+01:00"))
 
         is_mariadb = "MariaDB" in self.sql("SELECT VERSION()")
@@ -124,12 +125,18 @@ class TimeZone(Shop):
             self.run_with("0001-01-01T00:00:00Z", "9999-12-31T23:59:59Z")
             self.assertEqual(self.column("CAST(local AS CHAR)"), ["0001-01-01 00:00:00.00", "9999-12-31 23:59:59.00"])
 
-    def test_setup_warns_of_a_time_that_would_be_converted_twice(self):
+    def test_a_time_that_would_be_converted_twice_is_refused(self):
         convert = "INSERT INTO times (instant) SELECT CONVERT_TZ({}, '+00:00', @@time_zone)"
         for statements in (["SET @at = :payload.at::datetime", convert.format("@at")],
                            [convert.format("m.at") + " FROM (SELECT :payload.at::datetime AS at) m"]):
             self.assertIn("convert it twice", self.use(*statements, time_zone="server"))
-            self.assertNotIn("convert it twice", self.use(*statements))
+            self.assertIn("convert it twice", self.call("relmq-consumer", status=2))
+            self.assertNotIn("convert it twice", self.use(*statements, time_zone="UTC"))
+
+        back = "INSERT INTO times (local) SELECT CONVERT_TZ(@at, @@session.time_zone, '+00:00')"
+        for statements in (["SET @at = :payload.at::datetime", back],
+                           ["SET @at = UTC_TIMESTAMP()", convert.format("@at")]):
+            self.assertNotIn("convert it twice", self.use(*statements, time_zone="server"))
 
         for argument in ":payload.at::datetime", "UTC_TIMESTAMP()":
             self.assertNotIn("convert it twice", self.use(convert.format(argument), time_zone="server"))
@@ -142,8 +149,8 @@ class TimeZone(Shop):
 
     def test_a_handler_that_converts_by_itself_stays_right(self):
         convert = "INSERT INTO times (instant) VALUES (CONVERT_TZ(:payload.at::datetime, '+00:00', @@time_zone))"
-        for statements, keys in (("SET time_zone = '+08:00'", convert), {}), ((convert,), {"time_zone": "server"}):
-            self.use(*statements, **keys)
+        for statements, zone in (("SET time_zone = '+08:00'", convert), "+01:00"), ((convert,), "server"):
+            self.use(*statements, time_zone=zone)
             self.run_with(NOON)
             self.assertEqual(self.column("UNIX_TIMESTAMP(instant)"), [NOON_S])
 
@@ -153,11 +160,48 @@ class TimeZone(Shop):
         self.run_with("2037-05-06T12:00:00+02:00")
         self.assertEqual(self.number("SELECT FLOOR(UNIX_TIMESTAMP(next_retry_at)) FROM message_outbox"), 2125216800)
 
-    def test_setup_and_try_warn_of_a_set(self):
+    def test_a_set_is_refused_in_a_queue_in_utc(self):
         for each in "time_zone = '+08:00'", "@a = 1, SESSION time_zone = 'SYSTEM'", "@@session.time_zone := '+08:00'":
-            for said in self.use("SET " + each, "DO 0"), self.call("relmq", "try", "q", "{}"):
+            for said in (self.use("SET " + each, "DO 0", time_zone="UTC"), self.call("relmq-consumer", status=2),
+                         self.call("relmq", "try", "q", "{}", status=2)):
                 self.assertRegex(said, 'queue q: statement 1: it sets time_zone.* the key "time_zone"')
-        self.assertNotIn("it sets", self.use("SET @time_zone = @@time_zone"))
+        for each in "@time_zone = @@time_zone", "time_zone = '+00:00'":
+            self.assertNotIn("it sets", self.use("SET " + each, time_zone="UTC"))
+
+    def test_a_queue_must_choose_if_the_server_is_not_in_utc(self):
+        for kind in KINDS:
+            for said in self.use("DO 0", kind=kind), self.call("relmq-consumer", status=2):
+                self.assertRegex(said, r'queue q: the server.s time zone \+08:00 .*"server".*"UTC"')
+
+        self.use("INSERT INTO times (n) VALUES (TIMESTAMPDIFF(HOUR, UTC_TIMESTAMP(), NOW()))", time_zone="UTC")
+        self.run_with(NOON)
+        self.assertEqual(self.column("n"), ["0"])
+
+    def test_a_time_of_the_repeated_hour_gets_its_instant_or_is_parked(self):
+        back_s = 1824944400  # 2027-10-31T01:00:00Z
+        keys = {"time_zone": self.new_zone(1806537600, back_s), "max_attempts": 1}
+        times = [f"2027-10-{day_and_hour}:30:00Z" for day_and_hour in ("30T23", "31T00", "31T01", "31T02")]
+        wrong = f"SELECT COUNT(*) FROM times WHERE NOT UNIX_TIMESTAMP(instant) <=> {back_s} - 5400 + 3600 * n"
+        is_mariadb = "MariaDB" in self.sql("SELECT VERSION()")
+        store = " INTO times (n, instant) VALUES (:payload.n, :payload.at::datetime)"
+        in_utc = "SET STATEMENT time_zone = '+00:00' FOR INSERT" if is_mariadb else \
+            "INSERT /*+ SET_VAR(time_zone = '+00:00') */"
+        by_variable = "SET @at = :payload.at::datetime", "INSERT INTO times (n, instant) VALUES (:payload.n, @at)"
+
+        for statements, parked in ((STORE,), int(is_mariadb)), ((in_utc + store,), 0), (by_variable, 1):
+            self.use(*statements, **keys)
+            self.run_with(*times, parked=parked)
+            self.assertEqual(self.number(wrong), 0, statements)
+        self.assertIn("repeated hour", self.call("relmq", "parked", "list", "--json"))
+
+        self.use("INSERT INTO times (n, local) VALUES (:payload.n, :payload.at)", **keys)
+        self.run_with(*times)
+        self.assertEqual(self.column("HOUR(local)"), ["1", "2", "2", "3"])
+
+        self.sql(f"CREATE TABLE due (at TIMESTAMP); INSERT INTO due VALUES (FROM_UNIXTIME({back_s} + 1800))")
+        self.use("INSERT INTO times (n) SELECT :payload.n FROM due WHERE at <= :payload.at", **keys)
+        self.run_with(*times, parked=2)
+        self.assertEqual(self.column("n"), ["3"])
 
     def test_a_zone_that_the_server_lacks_stops_the_start(self):
         self.assertIn('knows no zone "Mars/Tharsis"', self.use(STORE, time_zone="Mars/Tharsis"))
@@ -170,7 +214,7 @@ class TimeZone(Shop):
             self.use(now, kind=kind, workers=1, time_zone="server")
             self.sql("DELETE FROM times; DELETE FROM message_inbox")
             local, = self.config["consumer"]["queues"]
-            self.configure(consumer={"queues": [local, {"queue": "utc", "handler": local["handler"]}]})
+            self.configure(consumer={"queues": [local, local | {"queue": "utc", "time_zone": "UTC"}]})
             self.call("relmq", "setup")
 
             process = self.start("relmq", "run")

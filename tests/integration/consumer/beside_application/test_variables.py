@@ -51,15 +51,3 @@ class Variables(Shop):
     def test_what_init_connect_sets_is_named_too(self):
         self.set_global("init_connect", "SET sql_mode = 'ANSI_QUOTES', time_zone = '+02:00'")
         self.assertRegex(self.use("DO 0"), r"time zone \+02:00.*\n.*sql_mode ANSI_QUOTES")
-
-    def test_another_time_zone_is_named_and_a_handler_can_take_it(self):
-        insert = "INSERT INTO seen (value) VALUES (TIMEDIFF(NOW(), UTC_TIMESTAMP()))"
-        self.set_global("time_zone", "+00:00")
-        self.assertNotIn("time zone", self.use(insert))
-        self.set_global("time_zone", "+08:00")
-        for said in self.use(insert), self.call("relmq", "try", "q", "{}"), self.run_one():
-            self.assertEqual(said.count("other sessions in the time zone +08:00"), 1, said)
-        self.assertEqual(self.sql("SELECT value FROM seen"), "00:00:00")
-        self.use("SET time_zone = '+08:00'", insert)
-        self.run_one()
-        self.assertEqual(self.sql("SELECT value FROM seen"), "08:00:00")

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "consumer/handlers/callback.h"
+#include "consumer/handlers/factory.h"
 #include "consumer/handlers/sql/sql.h"
 #include "consumer/threads/liveness.h"
 #include "consumer/transaction/transaction.h"
@@ -177,7 +178,8 @@ static void use_sql(kind k, const char *change)
 		    change, bad[2].sql);
 	}
 	relmq__handler_close(queue.handler);
-	cr_assert_eq(relmq__handler_sql_open(&queue.handler, &s, &err), RELMQ_OK, "%s", err.text);
+	const relmq__consumer_queue zoned = { .handler = s, .time_zone = "+00:00" }; /* "UTC" refuses SET time_zone */
+	cr_assert_eq(relmq__sql_factory.open(&queue.handler, NULL, &zoned, &err), RELMQ_OK, "%s", err.text);
 	cr_assert_eq(queue.handler->ops->check(queue.handler, &db, &err), RELMQ_OK, "%s: %s", change, err.text);
 }
 
