@@ -151,6 +151,65 @@ static const char *harm_of_zone(
 	return NULL;
 }
 
+/* --- the server's sql_mode -------------------------------------------------------------------- */
+
+/* Whether the NOT at `i` stands before an operand that a comparison follows, as in NOT a BETWEEN 1 AND 2. */
+static bool negates_comparison(const relmq__sql_tokens *s, int i)
+{
+	static const char comparisons[] = "= <=> <> != < <= > >= IS IN BETWEEN LIKE REGEXP RLIKE";
+	if (!relmq__sql_among(s, i, "NOT") || relmq__sql_among(s, i - 1, "IS") ||
+	    relmq__sql_among(s, i + 1, comparisons))
+		return false;
+	return relmq__sql_among(s, relmq__sql_operand(s, i + 1).last + 1, comparisons);
+}
+
+/* Whether an assignment of the SET or ON DUPLICATE KEY UPDATE at `list` reads a column that an earlier one has set. */
+static bool reads_assigned_column(const relmq__sql_tokens *s, int list)
+{
+	int end = relmq__sql_seek(s, list + 1, 1, "WHERE ORDER LIMIT RETURNING ON");
+
+	for (int item = list; item < end; item = relmq__sql_seek(s, item + 1, 1, ",")) {
+		relmq__sql_token column = relmq__sql_at(s, relmq__sql_name(s, item + 1).last).token;
+
+		for (int i = relmq__sql_seek(s, item + 1, 1, ","); i < end; i++) {
+			relmq__sql_token t = relmq__sql_at(s, i).token;
+			bool is_new_value =
+			    relmq__sql_among(s, i - 2, "VALUES VALUE") && relmq__sql_among(s, i - 1, "(");
+			if (t.len == column.len && strncasecmp(t.at, column.at, t.len) == 0 && !is_new_value)
+				return true;
+		}
+	}
+	return false;
+}
+
+static bool lacks_mode(const relmq__db *db, const char *mode)
+{
+	return strstr(db->server_defaults.lacking_modes, mode) != NULL;
+}
+
+/* The mode of the server without which token `i` has another meaning; or NULL. */
+static const char *mode_of_token(const relmq__sql_tokens *s, int i, const relmq__db *db)
+{
+	relmq__sql_token t = relmq__sql_at(s, i).token;
+	bool is_text = t.kind == RELMQ__SQL_QUOTED && *t.at != '`';
+	bool begins_assignments = relmq__sql_among(s, i, "UPDATE") ? relmq__sql_among(s, i - 1, "KEY")
+	                                                           : i > 1 && relmq__sql_among(s, i, "SET");
+
+	if (lacks_mode(db, "ANSI_QUOTES") && is_text && *t.at == '"')
+		return "ANSI_QUOTES";
+	if (lacks_mode(db, "NO_BACKSLASH_ESCAPES") && is_text && memchr(t.at, '\\', t.len) != NULL)
+		return "NO_BACKSLASH_ESCAPES";
+	if (lacks_mode(db, "EMPTY_STRING_IS_NULL") && is_text && t.len == 2)
+		return "EMPTY_STRING_IS_NULL";
+	if (lacks_mode(db, "HIGH_NOT_PRECEDENCE") && negates_comparison(s, i))
+		return "HIGH_NOT_PRECEDENCE";
+	if (lacks_mode(db, "SIMULTANEOUS_ASSIGNMENT") && begins_assignments && reads_assigned_column(s, i))
+		return "SIMULTANEOUS_ASSIGNMENT";
+	if (lacks_mode(db, "ORACLE") && relmq__sql_among(s, i, "||")) /* there it takes NULL for '' */
+		return "ORACLE";
+	return NULL;
+}
+
 /* --- the refusals ----------------------------------------------------------------------------- */
 
 relmq_code relmq__sql_check_session(
@@ -161,8 +220,19 @@ relmq_code relmq__sql_check_session(
 		return relmq__fail_nomem(err);
 
 	const char *harm = harm_of_zone(all, index, &s, zone, db);
+	const char *mode = NULL;
+	for (int i = 1; i <= s.count && mode == NULL; i++)
+		mode = mode_of_token(&s, i, db);
 	free(s.nodes);
-	return harm != NULL ? relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL, "%s", harm) : RELMQ_OK;
+
+	if (harm != NULL)
+		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL, "%s", harm);
+	if (mode != NULL)
+		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+		    "it would mean something else than in your application, because handlers run without the server's"
+		    " sql_mode %s; write it so that the mode does not matter, or put it into a procedure",
+		    mode);
+	return RELMQ_OK;
 }
 
 /* --- locks ------------------------------------------------------------------------------------ */

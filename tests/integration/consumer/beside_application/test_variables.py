@@ -48,6 +48,23 @@ class Variables(Shop):
             self.assertIn("ANSI_QUOTES;", self.run_one())
             self.assertRegex(self.sql("SELECT * FROM seen"), "^21 .*STRICT_ALL_TABLES")
 
+    def test_a_statement_that_relies_on_a_mode_that_it_lacks_is_refused(self):
+        self.keep_session()
+        cases = [("ANSI_QUOTES", 'UPDATE seen SET value = "name"', 'UPDATE seen SET value = :payload."a b"'),
+                 ("NO_BACKSLASH_ESCAPES", r"UPDATE seen SET value = 'c:\new'", "UPDATE seen SET value = 'new'"),
+                 ("HIGH_NOT_PRECEDENCE", "DO NOT 1 BETWEEN -5 AND 5", "DO NOT (1 NOT IN (2)) AND 1 IS NOT NULL")]
+        if "MariaDB" in self.sql("SELECT VERSION()"):
+            cases += [("EMPTY_STRING_IS_NULL", "UPDATE seen SET value = ''", "UPDATE seen SET value = NULL"),
+                      ("ORACLE", "UPDATE seen SET value = name || value", "UPDATE seen SET value = name"),
+                      ("SIMULTANEOUS_ASSIGNMENT", "UPDATE seen SET name = value, value = name",
+                       "UPDATE seen SET value = name, name = 'a' WHERE value = 'b'")]
+
+        for mode, relies, does_not in cases:
+            self.set_global("sql_mode", mode)
+            self.assertNotIn("something else", self.use(does_not), mode)
+            self.use(relies)
+            self.assertRegex(self.call("relmq-consumer", status=2), f"statement 1: .*something else.* {mode};")
+
     def test_what_init_connect_sets_is_named_too(self):
         self.set_global("init_connect", "SET sql_mode = 'ANSI_QUOTES', time_zone = '+02:00'")
         self.assertRegex(self.use("DO 0"), r"time zone \+02:00.*\n.*sql_mode ANSI_QUOTES")
