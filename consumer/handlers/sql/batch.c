@@ -2,6 +2,7 @@
 #include "consumer/handlers/sql/batch.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/clock.h"
 #include "base/error.h"
@@ -189,11 +190,42 @@ static bool shows_warnings(const batch *b, const step *s)
 	const statement *st = &s->set->all[s->index];
 	int64_t warns_until_ms = atomic_load(&st->warns_until_ms);
 
-	if (!relmq__sql_step_checks_warnings(s))
+	if (!st->takes_values)
 		return false;
 	if (b->n > 1 || is_last(s))
 		return relmq__now_ms() < warns_until_ms;
 	return !b->may_repeat || !atomic_load(&st->has_run) || warns_until_ms != 0;
+}
+
+/* SHOW WARNINGS resets ROW_COUNT(), and GET DIAGNOSTICS resets nothing. So that count is saved before the warnings are
+ * read, and the next statement reads the variable instead. Its name is no longer than the call that it replaces. */
+#define SAVED_COUNT "@relmq_rows"
+static_assert(sizeof(SAVED_COUNT) <= sizeof("ROW_COUNT()"));
+
+static relmq__sql_token next_token(relmq__sql_token t, const char *end)
+{
+	do
+		t = relmq__sql_next(t.at + t.len, end);
+	while (t.kind == RELMQ__SQL_BLANK);
+	return t;
+}
+
+static void use_saved_count(relmq__buf *sql)
+{
+	const char *end = sql->data + sql->len;
+
+	for (relmq__sql_token t = relmq__sql_next(sql->data, end); t.kind != RELMQ__SQL_END; t = next_token(t, end)) {
+		if (!relmq__sql_is_word(t, "ROW_COUNT") || !relmq__sql_is(next_token(t, end), '('))
+			continue;
+		relmq__sql_token closing = next_token(next_token(t, end), end);
+		if (!relmq__sql_is(closing, ')'))
+			continue;
+
+		char *call = sql->data + (t.at - sql->data);
+		memset(call, ' ', (size_t) (closing.at + 1 - call));
+		memcpy(call, SAVED_COUNT, strlen(SAVED_COUNT));
+		t = closing;
+	}
 }
 
 static bool add_statement(batch *b, step *s, size_t same, bool stepwise)
@@ -211,12 +243,22 @@ static bool add_statement(batch *b, step *s, size_t same, bool stepwise)
 	if (same > 1)
 		share(b, s, same);
 
+	if (b->has_saved_count && !b->sql->failed)
+		use_saved_count(b->sql);
 	relmq__sql_step_add(b, *s, st->results);
+
+	/* A statement that goes by itself is asked for its warnings afterwards, if that resets no count. */
+	bool count_is_read = s->index + 1 < s->set->count && st[1].reads_row_count;
+	bool shows = stepwise ? count_is_read && st->takes_values : shows_warnings(b, s);
+
+	b->has_saved_count = shows && count_is_read;
+	if (b->has_saved_count)
+		relmq__sql_step_add_own(b, *s, RELMQ__STEP_SAVED_COUNT, "GET DIAGNOSTICS " SAVED_COUNT " = ROW_COUNT");
+	if (shows)
+		relmq__sql_step_add_own(b, *s, RELMQ__STEP_WARNINGS, "SHOW WARNINGS");
+
 	if (stepwise)
 		return relmq__sql_batch_flush(b);
-
-	if (shows_warnings(b, s))
-		relmq__sql_step_add_own(b, *s, RELMQ__STEP_WARNINGS, "SHOW WARNINGS");
 	return true;
 }
 

@@ -79,6 +79,7 @@ typedef struct relmq__sql_batch {
 	bool closed;               /* the batch takes no more messages */
 	bool ended;                /* the last message has ended the transaction */
 	bool skipped;              /* a statement that may end the transaction had no element to run for */
+	bool has_saved_count;      /* the last statement's ROW_COUNT() is in a variable, for the next one */
 	bool timed;                /* `until_ms` has been sent to the server */
 	size_t since_clock_check;  /* messages since the last check of the clock */
 	size_t failed_at;
@@ -103,6 +104,7 @@ relmq_verdict relmq__sql_batch_end(relmq__sql_batch *b, size_t *ran);
 typedef enum relmq__sql_step_role {
 	RELMQ__STEP_OWN,
 	RELMQ__STEP_EFFECT,
+	RELMQ__STEP_SAVED_COUNT,
 	RELMQ__STEP_WARNINGS,
 	RELMQ__STEP_CLOCK_GUARD,
 	RELMQ__STEP_SAVEPOINT,
@@ -126,7 +128,6 @@ const char *relmq__sql_step_name(const relmq__sql_step *s, char out[RELMQ__STEP_
 void relmq__sql_step_add(relmq__sql_batch *b, relmq__sql_step s, relmq__multi_query_kind kind);
 /** Appends a statement of relmq's own. */
 void relmq__sql_step_add_own(relmq__sql_batch *b, relmq__sql_step s, relmq__sql_step_role r, const char *sql);
-bool relmq__sql_step_checks_warnings(const relmq__sql_step *s);
 /** Fails the batch, and isolates the message if it is at fault, slow, or waits for a lock. A deadlock or an outage
  *  isolates none. */
 void relmq__sql_step_fail_with(relmq__sql_batch *b, const relmq__sql_step *s, const relmq__error *err);

@@ -75,6 +75,8 @@ static void note_words(relmq__sql_statement *s)
 			s->takes_values = true;
 		if (relmq__sql_is_word(t, "ROW_COUNT") || relmq__sql_is_word(t, "FOUND_ROWS"))
 			s->reads_a_count = true;
+		if (relmq__sql_is_word(t, "ROW_COUNT"))
+			s->reads_row_count = true;
 	}
 }
 

@@ -25,6 +25,7 @@ typedef struct relmq__sql_statement {
 	bool counts_changes;  /* an INSERT, UPDATE, DELETE or REPLACE */
 	bool takes_values;    /* uses parameters or variables */
 	bool reads_a_count;   /* uses ROW_COUNT() or FOUND_ROWS(), so nothing may run right before it */
+	bool reads_row_count; /* uses ROW_COUNT(), which a SHOW WARNINGS before it would reset */
 	bool may_end;         /* the statement may end the transaction, as a CALL may */
 	relmq__multi_query_kind results;
 	_Atomic int64_t

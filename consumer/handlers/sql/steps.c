@@ -81,7 +81,7 @@ void relmq__sql_step_add_own(batch *b, step s, relmq__sql_step_role r, const cha
 
 	if (r == RELMQ__STEP_WARNINGS)
 		relmq__sql_step_add(b, s, RELMQ__MULTI_ROWS);
-	else if (r == RELMQ__STEP_OWN || r == RELMQ__STEP_CLOCK_GUARD)
+	else if (r == RELMQ__STEP_OWN || r == RELMQ__STEP_CLOCK_GUARD || r == RELMQ__STEP_SAVED_COUNT)
 		relmq__sql_step_add(b, s, RELMQ__MULTI_VARIABLES);
 	else
 		relmq__sql_step_add(b, s, RELMQ__MULTI_PLAIN);
@@ -169,12 +169,6 @@ static void fail_unchanged(batch *b, const step *s)
 
 /* --- results --------------------------------------------------------------------------------- */
 
-bool relmq__sql_step_checks_warnings(const step *s)
-{
-	const statement *st = &s->set->all[s->index];
-	return st->takes_values && (s->index + 1 == s->set->count || !st[1].reads_a_count);
-}
-
 /* Each statement wipes the warnings of the one before. So if no SHOW WARNINGS followed in time, the batch or the single
  * message must run again. */
 static bool check_warnings(batch *b, size_t i)
@@ -189,12 +183,16 @@ static bool check_warnings(batch *b, size_t i)
 		code = b->steps.failed ? relmq__fail_nomem(&err) : relmq__multi_query_run(b->db, &b->multi, &err);
 	}
 
-	bool was_asked = code == RELMQ_OK && step_at(b, i + 1)->role == RELMQ__STEP_WARNINGS;
+	size_t next = i + 1;
+	if (code == RELMQ_OK && step_at(b, next)->role == RELMQ__STEP_SAVED_COUNT)
+		next++;
+
+	bool was_asked = code == RELMQ_OK && step_at(b, next)->role == RELMQ__STEP_WARNINGS;
 	if (code == RELMQ_OK && !was_asked && b->may_repeat)
 		b->ds[0]->txn.opening->has_missed_warning = true;
 
-	bool shown = was_asked && i + 1 < b->multi.done;
-	MYSQL_RES *rows = shown ? b->multi.results[i + 1].rows : NULL;
+	bool shown = was_asked && next < b->multi.done;
+	MYSQL_RES *rows = shown ? b->multi.results[next].rows : NULL;
 	if (rows != NULL)
 		code = read_warnings(rows, &err);
 	if (rows != NULL && mysql_num_rows(rows) == 0)
@@ -215,7 +213,7 @@ static bool check_result(batch *b, size_t i)
 		b->observer->ran(
 		    &step_at(b, i)->set->all[step_at(b, i)->index], step_at(b, i)->element, &b->multi.results[i]);
 
-	if (b->multi.results[i].warnings > 0 && relmq__sql_step_checks_warnings(step_at(b, i))) {
+	if (b->multi.results[i].warnings > 0 && step_at(b, i)->set->all[step_at(b, i)->index].takes_values) {
 		if (!check_warnings(b, i))
 			return false;
 	}

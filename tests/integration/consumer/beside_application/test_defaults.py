@@ -127,6 +127,25 @@ class Results(Defaults):
         self.until_sql(PARKED, 3)
 
 
+class Values(Defaults):
+    def test_a_cut_value_is_parked_although_row_count_follows(self):
+        self.sql("CREATE TABLE codes (code VARCHAR(8) PRIMARY KEY)")
+        for last, keys in ((), {}), ((), {"batch_max": 10}), (("DO 0",), {}):
+            self.use("INSERT IGNORE INTO codes VALUES (:payload.n)", "INSERT INTO effects VALUES (row_count ( ))",
+                     "SELECT 1 FROM codes WHERE code <> :payload.n", "UPDATE stops SET passed = FOUND_ROWS()",
+                     *last, workers=1, **keys)
+            self.sql("DELETE FROM codes; DELETE FROM effects; DELETE FROM message_parked")
+            for code in "a", "b", "a", "SUMMER-2026", "SUMMER-2027", "c", "b":
+                self.send(json.dumps({"n": code}))
+
+            process = self.start("relmq", "run")
+            self.until_sql(EFFECTS, "0,0,1,1,1")
+            self.until_sql(PARKED, 2)
+            self.stop(process)
+            self.assertEqual(self.sql("SELECT GROUP_CONCAT(code ORDER BY code), MAX(passed) FROM codes, stops"),
+                             "a,b,c 2")
+
+
 class Servers(Defaults):
     def test_the_settings_that_a_session_inherits(self):
         self.keep_session()  # the test's own session inherits nothing
