@@ -20,6 +20,9 @@ static const char no_number[] = "is no number";
 static const char no_time[] = "is no time such as 2026-05-06T07:08:09Z";
 static const char too_long[] = "has more digits than the database can hold";
 
+const char relmq__sql_ordered_against_text[] = "is a number, but is ordered against a text column, whose other rows"
+                                               " could fail it; CAST the column to DECIMAL, or write ::text";
+
 static const char *become(datum *v, relmq__sql_value_kind kind, const char *text, size_t len)
 {
 	v->kind = kind;
@@ -227,11 +230,13 @@ static const char *to_text(datum *v, bool stored)
 	return become(v, RELMQ__VALUE_TEXT, says(v, "true") ? "1" : "0", 1);
 }
 
-/* For < or > against text, a number stays a number: as text, 10 comes before 9. Text that is no number causes a
- * warning. */
+/* For < or > against an expression that gives text, such as JSON_VALUE(), a number stays a number: as text, 10 comes
+ * before 9. Text that is no number causes a warning. */
 static const char *to_ordered(datum *v, const relmq__sql_type *type)
 {
 	relmq__decimal d;
+	if (type->is_column)
+		return relmq__sql_ordered_against_text;
 	if (type->as_doubles && read_number(v, &d) && d.count > DBL_DIG)
 		return "has too many digits to be compared with text; CAST the text to DECIMAL";
 	return to_number(v);

@@ -53,8 +53,12 @@ typedef struct relmq__sql_type {
 	char *members;   /* owned; for CHOICE: "enum('a','b')", if known */
 	bool is_binary;  /* for TEXT: BLOB, VARBINARY and their like */
 	bool is_instant; /* for DATETIME: a TIMESTAMP, for which the server takes a local time back to UTC */
+	bool is_column;  /* the type of a table's column, and not of an expression */
 	bool as_doubles; /* for TEXT: the server compares it with a number as two doubles */
 } relmq__sql_type;
+
+/** Why a number may not be ordered against a text column. */
+extern const char relmq__sql_ordered_against_text[];
 
 /* The two functions below return NULL, or what is wrong with the value, such as "is no number". */
 

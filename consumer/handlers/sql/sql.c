@@ -312,6 +312,8 @@ static relmq_code check(relmq__handler *base, relmq__db *db, relmq__error *err)
 			if (code == RELMQ_OK)
 				code = relmq__sql_check_session(db, s->all, i, h->zone, &why);
 			if (code == RELMQ_OK)
+				code = relmq__sql_statement_check_types(&s->all[i], db, &why);
+			if (code == RELMQ_OK)
 				code = check_statement(db, &s->all[i].text, &why);
 			if (code == RELMQ_OK)
 				code = relmq__sql_check_procedures(db, &s->all[i], &why);

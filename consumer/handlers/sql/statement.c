@@ -279,6 +279,27 @@ relmq_code relmq__sql_statement_refresh_types(relmq__sql_statement *s, relmq__db
 	return RELMQ_OK;
 }
 
+relmq_code relmq__sql_statement_check_types(const relmq__sql_statement *s, relmq__db *db, relmq__error *err)
+{
+	relmq_code code = RELMQ_OK;
+
+	for (size_t i = 0; i < s->text.count && code == RELMQ_OK; i++) {
+		const relmq__sql_part *p = &s->text.parts[i];
+		bool is_number = p->cast == RELMQ__CAST_NUMBER || p->cast == RELMQ__CAST_INTEGER;
+		if (!is_number || s->uses[i].role != RELMQ__SQL_ORDERED)
+			continue;
+
+		relmq__sql_type *type = NULL;
+		bool lasting = false;
+		code = relmq__sql_types_ask(db, &s->uses[i], 1, &type, &lasting, err);
+		if (code == RELMQ_OK && type->family == RELMQ__FAMILY_TEXT && type->is_column)
+			code = relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL, "%.*s %s", (int) p->len, p->text,
+			    relmq__sql_ordered_against_text);
+		relmq__sql_types_free(type, 1);
+	}
+	return code;
+}
+
 /* Wraps each carrier that meets text in CONCAT(COALESCE(..)): adds the part that belongs at `at`, and returns the next
  * such place up to `end`. CONCAT() makes a number text, and leaves text as it is, with its collation. Without
  * COALESCE(), MySQL gives a number in a variable a collation that may clash with the column's. */

@@ -48,6 +48,9 @@ void relmq__sql_add_assigned(relmq__buf *clear, const char *sql);
  *  rendered. */
 [[nodiscard]] relmq_code relmq__sql_statement_refresh_types(
     relmq__sql_statement *s, relmq__db *db, bool at_once, relmq__error *err);
+/** RELMQ_ECONFIG if a parameter that is always a number is ordered against a text column. Asks for the types. */
+[[nodiscard]] relmq_code relmq__sql_statement_check_types(
+    const relmq__sql_statement *s, relmq__db *db, relmq__error *err);
 /** Appends parts [from, to) with the values of `source`: see relmq__sql_value(). A statement with carriers is
  *  rendered as a whole. */
 void relmq__sql_statement_render(

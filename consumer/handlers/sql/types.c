@@ -221,6 +221,7 @@ static void ask_use(type_query *a, const relmq__sql_use *use, relmq__sql_type *t
 		type->places = f->decimals < NOT_FIXED ? (int) f->decimals : -1;
 		type->is_binary = f->charsetnr == BINARY_SET && type->family == RELMQ__FAMILY_TEXT;
 		type->is_instant = f->type == MYSQL_TYPE_TIMESTAMP;
+		type->is_column = f->db_length > 0 && f->org_table_length > 0;
 		type->as_doubles = !a->db->is_mariadb;
 	}
 

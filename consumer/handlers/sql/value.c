@@ -333,6 +333,11 @@ void relmq__sql_value(relmq__buf *out, const relmq__sql_part *param, void *sourc
 	if (wrong == NULL)
 		wrong = relmq__sql_convert(&v, &s->uses[param - s->parts], &s->types[param - s->parts]);
 
+	bool is_from_message = param->kind != RELMQ__SQL_ATTEMPT && param->kind != RELMQ__SQL_INDEX;
+	if (wrong == NULL && v.kind == RELMQ__VALUE_NUMBER && is_from_message && s->uses[param - s->parts].is_hidden)
+		wrong = "is a number for a routine, a trigger or EXECUTE, where 42 can match '0042';"
+		        " write ::text or ::number behind it";
+
 	if (s->text.failed || s->quoted.failed) {
 		out->failed = true;
 	} else if (wrong == NULL && v.is_for_zone && v.instant[0] != '\0') {
@@ -341,11 +346,6 @@ void relmq__sql_value(relmq__buf *out, const relmq__sql_part *param, void *sourc
 		relmq__buf_adds(out, ")");
 	} else if (wrong == NULL) {
 		add_literal(out, s->escaping, &v);
-		if (v.kind == RELMQ__VALUE_NUMBER && param->kind != RELMQ__SQL_ATTEMPT &&
-		    param->kind != RELMQ__SQL_INDEX && s->uses[param - s->parts].is_hidden)
-			s->d->handler.caveat =
-			    "a number went to a routine, a trigger or EXECUTE, where 42 can match '0042';"
-			    " write ::text or ::number behind the parameter in SET or USING";
 	} else if (s->fault == NULL) {
 		s->fault = param;
 		s->why = wrong;

@@ -226,20 +226,21 @@ Test(sql_values, a_carried_number_stays_a_number_elsewhere)
 	expect_examples(examples, COUNT(examples), GONE);
 }
 
-static void expect_caveat(const char *sql, const char *body, bool expected)
+static void expect_refusal(const char *sql, const char *body, bool expected)
 {
 	relmq__handler *h = open_statements(sql);
 	relmq_delivery *d = deliver("7", "{}", body, strlen(body));
 	cr_expect_eq(h->ops->check(h, &db, &err), RELMQ_OK, "%s: %s", sql, err.text);
-	cr_expect_eq(h->ops->run(h, d, &db, &scratch), RELMQ_DONE, "%s: %s", sql, d->reason);
-	cr_expect_eq(d->handler.caveat != NULL, expected, "%s with %s", sql, body);
+	cr_expect_eq(h->ops->run(h, d, &db, &scratch), expected ? RELMQ_REJECT : RELMQ_DONE, "%s with %s: %s", sql,
+	    body, d->reason);
+	cr_expect_eq(strstr(d->reason, "write ::text") != NULL, expected, "%s: %s", sql, d->reason);
 	relmq__delivery_free(d);
 	relmq__handler_close(h);
 }
 
-Test(sql_values, a_number_that_other_code_may_match_with_text_is_told, QUICK)
+Test(sql_values, a_number_that_other_code_may_match_with_text_is_refused, QUICK)
 {
-	static const char *const told[] = {
+	static const char *const refused[] = {
 		"SET @a = :payload.a; CALL by_code(0)",
 		"SET @b = :payload.a; SET @a = @b; CALL indirect()",
 		"SET @a = :payload.a; CALL by_code(@a)",
@@ -267,14 +268,14 @@ Test(sql_values, a_number_that_other_code_may_match_with_text_is_told, QUICK)
 	admin_sql(&owner, "CREATE TRIGGER signs BEFORE INSERT ON notes FOR EACH ROW SET NEW.actor = @actor");
 	admin_sql(
 	    &owner, "CREATE TRIGGER redeems AFTER DELETE ON notes FOR EACH ROW DELETE FROM coupons WHERE @t <=> code");
-	for (size_t i = 0; i < COUNT(told); i++) {
-		expect_caveat(told[i], "{\"a\":42}", true);
-		expect_caveat(told[i], "{\"a\":\"42\"}", false);
+	for (size_t i = 0; i < COUNT(refused); i++) {
+		expect_refusal(refused[i], "{\"a\":42}", true);
+		expect_refusal(refused[i], "{\"a\":\"42\"}", false);
 	}
 	for (size_t i = 0; i < COUNT(right); i++)
-		expect_caveat(right[i], "{\"a\":42}", false);
+		expect_refusal(right[i], "{\"a\":42}", false);
 	if (db.is_mariadb)
-		expect_caveat(
+		expect_refusal(
 		    "EXECUTE IMMEDIATE 'DELETE FROM coupons WHERE code = ?' USING :payload.a", "{\"a\":42}", true);
 }
 
@@ -300,8 +301,9 @@ Test(sql_values, text_against_a_number)
 		{ "DELETE FROM carts WHERE id = :payload", "0", "!:payload is no number" },
 		{ "DELETE FROM carts WHERE id + 2 = :msg_id", "0", "1|5" },
 		{ "DELETE FROM carts WHERE :payload.a = 'all'", "0", "0|0" },
-		{ "DELETE FROM carts WHERE id IN (1, 2) AND customer < :payload.a", "100", "2|3" },
-		{ "DELETE FROM carts WHERE customer < :payload.a", "1", "!1292" },
+		{ "DELETE FROM carts WHERE id IN (1, 2) AND CONCAT(customer) < :payload.a", "100", "2|3" },
+		{ "DELETE FROM carts WHERE CONCAT(customer) < :payload.a", "1", "!1292" },
+		{ "DELETE FROM carts WHERE customer < :payload.a", "1", "!ordered against a text column" },
 		{ "DELETE FROM carts ORDER BY id LIMIT :payload.a", "\"3\"", "3|3" },
 		{ "UPDATE carts SET id = id + 10 WHERE customer = :payload.a", "42", "0|-10" },
 	};

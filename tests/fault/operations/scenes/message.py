@@ -183,12 +183,12 @@ def reordered(it: Installation) -> None:
     wait_until(lambda: check_status.has_named(it.observer.seen, "orders", "out of order"), 120, "out-of-order")
 
 
-def number_meets_text(it: Installation, statement: str = REDEEM) -> None:
+def number_meets_text(it: Installation, statement: str = REDEEM, code: str = ":payload.ms") -> None:
     """A number reaches a text column through a variable. The coupon '42' is meant, and not '0042' or '42.0'."""
     it.database.ask("CREATE TABLE coupons (code VARCHAR(10) PRIMARY KEY)")
     it.database.ask("INSERT INTO coupons VALUES ('42'), ('0042'), ('42.0')")
     it.start(configs.shop(configs.queue()))
-    it.deploy(configs.shop(configs.queue(configs.sql("SET @code = :payload.ms", statement, configs.INSERT))),
+    it.deploy(configs.shop(configs.queue(configs.sql(f"SET @code = {code}", statement, configs.INSERT))),
               lambda: None)
     it.traffic.write(1, ms=42)
     it.come_to_rest()
@@ -197,10 +197,9 @@ def number_meets_text(it: Installation, statement: str = REDEEM) -> None:
 
 
 def number_meets_text_in_procedure(it: Installation) -> None:
-    """The handler cannot rewrite a procedure, so status must name the message."""
+    """The handler cannot rewrite a procedure, so the parameter names its type. Without one, it would be parked."""
     it.database.ask(f"CREATE PROCEDURE redeem () {REDEEM}")
-    it.accepted["wrong effects"] = 2
-    number_meets_text(it, "CALL redeem()")
+    number_meets_text(it, "CALL redeem()", ":payload.ms::text")
 
 
 def no_subscriber(it: Installation, then: str) -> None:

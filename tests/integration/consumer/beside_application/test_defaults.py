@@ -145,6 +145,27 @@ class Values(Defaults):
             self.assertEqual(self.sql("SELECT GROUP_CONCAT(code ORDER BY code), MAX(passed) FROM codes, stops"),
                              "a,b,c 2")
 
+    def test_a_number_that_only_a_procedure_reads_is_parked_until_it_has_a_type(self):
+        self.sql("CREATE TABLE coupons (code VARCHAR(9)); INSERT INTO coupons VALUES ('42'), ('0042');"
+                 "CREATE PROCEDURE redeem() DELETE FROM coupons WHERE code = @code")
+        self.use("SET @code = :payload.n", "CALL redeem()")
+        self.write(42)
+        process = self.start("relmq", "run")
+        self.until_sql(PARKED, 1)
+        self.stop(process)
+        self.assertIn("write ::text", self.call("relmq", "parked", "list", "--json"))
+
+        self.use("SET @code = :payload.n::text", "CALL redeem()")
+        self.write(42)
+        self.start("relmq", "run")
+        self.until_sql("SELECT code FROM coupons", "0042")
+
+    def test_a_number_is_not_ordered_against_a_text_column(self):
+        self.sql("CREATE TABLE coupons (code VARCHAR(9))")
+        self.assertNotIn("ordered", self.use("DELETE FROM coupons WHERE CAST(code AS DECIMAL) < :payload.n::number"))
+        self.use("DELETE FROM coupons WHERE code BETWEEN '1' AND :payload.n::integer")
+        self.assertIn("ordered against a text column", self.call("relmq-consumer", status=2))
+
 
 class Servers(Defaults):
     def test_the_settings_that_a_session_inherits(self):

@@ -23,22 +23,14 @@ class Uncertain(Shop):
         self.consume_until(f"message_inbox WHERE consumer = 'orders' AND msg_id = 'm{n}' AND state = 1", 1)
         return self.problems().get("effect-uncertain", {}).get("sentence", "")
 
-    def test_a_number_that_only_a_procedure_reads(self):
-        self.sql("CREATE TABLE coupons (code VARCHAR(9)); INSERT INTO coupons VALUES ('42'), ('0042');"
-                 "CREATE PROCEDURE redeem() DELETE FROM coupons WHERE code = @code")
-        self.use("orders", handler={"kind": "sql", "statements": ["SET @code = :payload.n", "CALL redeem()"]})
-        self.assertEqual(self.handle(1, body='{"n": "1"}'), "")
-        self.assertRegex(self.handle(42), "m42: .*write ::text or ::number")
-        self.assertEqual(self.count("coupons"), 0)
-        self.sql("UPDATE relmq_consumer_sum SET report ="
-                 " JSON_SET(report, '$.uncertain.at_ms', (UNIX_TIMESTAMP() - 3700) * 1000)")
-        self.assertNotIn("effect-uncertain", self.problems())
-
     def test_the_lost_answer_of_an_earlier_handlers_service(self):
         self.sql("INSERT INTO message_inbox (consumer, msg_id, state, epoch)"
                  " VALUES ('orders', 'm1', 2, 1), ('orders/relmq-handler', 'm1', 1, 0)")
         self.assertRegex(self.handle(1), "m1: .*its answer was lost")
         self.assertEqual(self.count("effects"), 0)
+        self.sql("UPDATE relmq_consumer_sum SET report ="
+                 " JSON_SET(report, '$.uncertain.at_ms', (UNIX_TIMESTAMP() - 3700) * 1000)")
+        self.assertNotIn("effect-uncertain", self.problems())
 
     def until_failed(self, n, reason):
         self.send([n])
