@@ -13,6 +13,10 @@ if(RELMQ_MYSQL STREQUAL "auto")
   set(relmq_mysql_pc ${relmq_any_mysql_MODULE_NAME})
 endif()
 pkg_check_modules(relmq_mysql REQUIRED IMPORTED_TARGET ${relmq_mysql_pc})
+if(relmq_mysql_pc STREQUAL "libmariadb" AND relmq_mysql_VERSION VERSION_LESS 3.3)
+  message(FATAL_ERROR "relmq needs libmariadb 3.3 or later: ${relmq_mysql_VERSION} cannot refuse to send a password in "
+      "cleartext")
+endif()
 set(relmq_links PkgConfig::relmq_mysql PkgConfig::relmq_rabbitmq PkgConfig::relmq_openssl PkgConfig::relmq_jansson
     PkgConfig::relmq_zlib Threads::Threads -ldl -lm) # a bare "m" could be a host's target
 list(APPEND relmq_links ${relmq_counters}) # for RELMQ_COVERAGE; a program without counters would print an error

@@ -10,16 +10,13 @@
 #if defined(MARIADB_BASE_VERSION) || defined(LIBMARIADB)
 enum { PLUGIN_NOT_ALLOWED = 5010 };
 
-/* The list lacks mysql_clear_password and dialog. Before 3.3 the library has no such option. */
+/* The list lacks mysql_clear_password and dialog. */
 void relmq__cleartext_set(MYSQL *mysql, bool allowed)
 {
-	(void) mysql, (void) allowed;
-#if MARIADB_PACKAGE_VERSION_ID >= 30300
 	if (!allowed)
 		(void) mysql_options(mysql, MARIADB_OPT_RESTRICTED_AUTH,
 		    "mysql_native_password,caching_sha2_password,sha256_password,client_ed25519,parsec,"
 		    "auth_gssapi_client,mysql_old_password");
-#endif
 }
 
 bool relmq__cleartext_was_refused(MYSQL *mysql)

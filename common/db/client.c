@@ -11,7 +11,6 @@
 
 #include "base/error.h"
 #include "base/fit.h"
-#include "base/log.h"
 
 /* In this file a version is a number as mysql_get_client_version() returns it, such as 80402; 0 is unknown. */
 #ifdef MARIADB_PACKAGE_VERSION_ID
@@ -152,13 +151,15 @@ relmq_code relmq__client_check(const MYSQL *mysql, relmq__client_use use, const 
 	return maker != NULL ? refuse(subject, version_of(maker), maker, err) : RELMQ_OK;
 }
 
-void relmq__client_review_handler(void *scope)
+relmq_code relmq__client_check_handler(void *scope, relmq__error *err)
 {
 	char linked[NAME_SIZE], own[NAME_SIZE];
 	unsigned long version = version_in(scope, NULL), called = mysql_get_client_version();
-	if (version != 0 && !can_use(version, called, RELMQ__CLIENT_PREPARED))
-		LOG_WARN("handler",
-		    "a C handler is linked with %s, but its `tx` is from %s: build the handler with that "
-		    "library, or it may crash when it uses `tx`",
-		    name_of(version, linked), name_of(called, own));
+	if (version == 0 || can_use(version, called, RELMQ__CLIENT_PREPARED))
+		return RELMQ_OK;
+
+	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+	    "the handler is linked with %s, but its `tx` is from %s, so it would crash: build both with the same library"
+	    " (see RELMQ_MYSQL)",
+	    name_of(version, linked), name_of(called, own));
 }

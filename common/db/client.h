@@ -26,10 +26,10 @@ typedef enum relmq__client_use { RELMQ__CLIENT_TEXT, RELMQ__CLIENT_PREPARED } re
 [[nodiscard]] relmq_code relmq__client_check(
     const MYSQL *mysql, relmq__client_use use, const char *subject, relmq__error *err);
 
-/** Logs a warning if a handler is linked with a client library that cannot use relmq's `tx`. Such a handler is not
- *  refused, because it works as long as it calls that library only for connections of its own.
+/** Refuses a handler that is linked with a client library that cannot use relmq's `tx`.
  *
- *  @param scope the result of dlopen() for a plugin; RTLD_DEFAULT for a handler in the program. */
-void relmq__client_review_handler(void *scope);
+ *  @param scope the result of dlopen() for a plugin; RTLD_DEFAULT for a handler in the program.
+ *  @retval RELMQ_ECONFIG with RELMQ_F_FATAL: the text names both libraries. */
+[[nodiscard]] relmq_code relmq__client_check_handler(void *scope, relmq__error *err);
 
 #endif

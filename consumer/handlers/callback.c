@@ -92,11 +92,14 @@ relmq_code relmq__handler_callback_open(
 		.close = close_callback,
 		.runs_user_code = true };
 
+	relmq_code code = relmq__client_check_handler(RTLD_DEFAULT, err);
+	if (code != RELMQ_OK)
+		return code;
+
 	relmq__callback *c = calloc(1, sizeof(*c));
 	if (c == NULL)
 		return relmq__fail_nomem(err);
 
-	relmq__client_review_handler(RTLD_DEFAULT);
 	c->base.ops = batch != NULL ? &in_batches : &singly;
 	c->fn = fn;
 	c->batch = batch;

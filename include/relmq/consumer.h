@@ -77,7 +77,7 @@ typedef enum relmq_verdict {
  * @param d   borrowed; invalid once the handler returns. Copy what you keep.
  * @param tx  an open transaction, owned by the library. Write through `tx`. The handler MUST NOT commit, roll back,
  *     close the connection, or run DDL (an implicit commit). Use `tx` only with the MySQL client library that relmq
- *     was built for; the log has a warning if the handler is linked with another.
+ *     was built for; a handler that is linked with another is refused.
  * @param arg as given to relmq_consumer_handle().
  *
  * After a statement has failed, return RELMQ_RETRY at once, unless you expect that error, such as a duplicate key. A

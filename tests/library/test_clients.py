@@ -90,18 +90,16 @@ class StandIn(Clients):
         self.assert_refused(["outbox", "migrate", "relay", "consume"], self.other)
 
     @quick
-    def test_a_handler_of_another_library_gets_a_warning(self):
-        warning = f"a C handler is linked with {self.other}, but its `tx` is from {OWN}{VERSION}"
+    def test_a_handler_of_another_library_is_refused(self):
+        refusal = f"the handler is linked with {self.other}, but its `tx` is from {OWN}{VERSION}"
         library = self.stand_in(self.other_version, 2)
         self.link(library, *CLIENT_LIBS)
-        self.assertRegex("\n".join(self.results("handle")), rf"^warning handler: {warning}.*\nhandle \w*OK$")
+        self.assertRegex("\n".join(self.results("handle")), rf"^handle \w*ECONFIG fatal .*{refusal}")
 
         cc(self.folder, "-shared", "-fPIC", "-o", "plugin.so", SOURCE / "examples/plugin/count_plugin.c",
            "-Wl,--no-as-needed", library)
         self.configure(consumer={"queues": [{"queue": "orders", "handler": {"kind": "plugin", "path": "./plugin.so"}}]})
-        consumer = self.start("relmq-consumer")
-        self.until_logged(consumer, "a C handler is linked with")
-        self.assertRegex(consumer.log(), warning)
+        self.assertRegex(self.call("relmq-consumer", status=2), f"plugin.so: {refusal}")
 
 
 class Real(Clients):

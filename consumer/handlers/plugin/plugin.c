@@ -63,7 +63,10 @@ static relmq_code load(plugin *p, const char *path, relmq__error *err)
 		return refuse(path, "it exports no relmq_plugin_entry()", err);
 	memcpy(&entry, &symbol, sizeof(entry)); /* ISO C has no cast to a function pointer */
 
-	relmq__client_review_handler(p->object);
+	relmq__error why = {};
+	if (relmq__client_check_handler(p->object, &why) != RELMQ_OK)
+		return refuse(path, why.text, err);
+
 	p->table = entry();
 	return check_table(path, p->table, err);
 }
