@@ -26,7 +26,8 @@ static const integer_type types[] = {
 	{ "'9223372036854775807'", "bigint", false },
 };
 
-/* `key` is the rest of the error behind the value. The cause is not known if the schema cannot be read. */
+/* `key` is the rest of the error behind the value. The cause is not known if the schema cannot be read.
+ * The error names no database, so another one answers only if the session's has no table of that name. */
 static relmq__db_cause ask_schema(relmq__db *db, const integer_type *type, const char *key)
 {
 	const char *table = strchr(key, '\'');
@@ -43,7 +44,9 @@ static relmq__db_cause ask_schema(relmq__db *db, const integer_type *type, const
 	    "SELECT 1 FROM information_schema.COLUMNS c JOIN information_schema.STATISTICS s"
 	    " USING (TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME) WHERE TABLE_NAME = %.*s:text"
 	    " AND LOCATE(CONCAT('.', s.INDEX_NAME, CHAR(39 USING utf8mb4)), %s:text) AND LOCATE('auto_increment', c.EXTRA)"
-	    " AND c.DATA_TYPE = %s:text AND (LOCATE('unsigned', c.COLUMN_TYPE) > 0) = %d LIMIT 1",
+	    " AND c.DATA_TYPE = %s:text AND (LOCATE('unsigned', c.COLUMN_TYPE) > 0) = %d"
+	    " AND (c.TABLE_SCHEMA = DATABASE() OR NOT EXISTS (SELECT 1 FROM information_schema.TABLES t"
+	    " WHERE t.TABLE_SCHEMA = DATABASE() AND t.TABLE_NAME = c.TABLE_NAME)) LIMIT 1",
 	    (int) strcspn(table, "."), table, table, type->name, type->is_unsigned);
 
 	/* A lost session shows at the next statement. */

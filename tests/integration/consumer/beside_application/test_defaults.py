@@ -121,6 +121,8 @@ class Results(Defaults):
     def test_a_message_that_repeats_the_highest_value_of_a_type_is_parked(self):
         self.sql("DROP TABLE effects; CREATE TABLE effects (id TINYINT AUTO_INCREMENT UNIQUE, n TINYINT PRIMARY KEY);"
                  "INSERT INTO effects (n) VALUES (127)")
+        self.sql(f"CREATE DATABASE {self.name}_b; CREATE TABLE {self.name}_b.effects (n TINYINT AUTO_INCREMENT KEY)")
+        self.addCleanup(self.sql, f"DROP DATABASE {self.name}_b")  # its table of the same name must not answer
         self.use(STORE, max_attempts=2, tiers=["100ms"])
         self.write(127, 127, 127)
         self.start("relmq", "run")
