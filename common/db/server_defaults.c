@@ -58,25 +58,26 @@ static void follow_modes(relmq__db *db, const char *sql_mode)
 	memcpy(literal + strlen(literal), "'", sizeof("'"));
 }
 
-/* SHOW passes over the name of the level that this server does not know. */
+/* The session still has the server's limits. No max_join_size refuses a query without tables, and its LIMIT overrides
+ * sql_select_limit. Each server reads only the comment with its own name for the level, also behind a proxy that claims
+ * to be the other server. */
 relmq_code relmq__server_defaults_read(relmq__db *db, relmq__error *err)
 {
+	enum { SQL_MODE, TIME_ZONE, LEVEL };
 	MYSQL_RES *rows = NULL;
 	relmq_code code = relmq__db_askf(db, &rows, err,
-	    "SHOW SESSION VARIABLES WHERE Variable_name IN"
-	    " ('sql_mode', 'time_zone', 'transaction_isolation', 'tx_isolation')");
+	    "SELECT @@sql_mode, @@time_zone /*M! , @@tx_isolation */ /*!50720 , @@transaction_isolation */ LIMIT 1");
 
 	db->server_defaults.level = RELMQ__LEVEL_REPEATABLE_READ;
-	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
-		const char *value = row[1] != NULL ? row[1] : "";
-		if (strcmp(row[0], "sql_mode") == 0)
-			follow_modes(db, value);
-		if (strcmp(row[0], "time_zone") == 0)
-			(void) snprintf(
-			    db->server_defaults.time_zone, sizeof(db->server_defaults.time_zone), "%s", value);
+	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(rows) : NULL;
+	if (row != NULL) {
+		follow_modes(db, row[SQL_MODE] != NULL ? row[SQL_MODE] : "");
+		(void) snprintf(db->server_defaults.time_zone, sizeof(db->server_defaults.time_zone), "%s",
+		    row[TIME_ZONE] != NULL ? row[TIME_ZONE] : "");
 
+		const char *level = mysql_num_fields(rows) > LEVEL && row[LEVEL] != NULL ? row[LEVEL] : "";
 		for (size_t i = 0; i < sizeof(levels) / sizeof(levels[0]); i++)
-			if (strcmp(value, levels[i].shown) == 0)
+			if (strcmp(level, levels[i].shown) == 0)
 				db->server_defaults.level = (relmq__isolation_level) i;
 	}
 

@@ -448,11 +448,8 @@ static relmq_code open_next(
 	(void) describe(db, "", doing, sizeof(doing));
 
 	relmq_code code = log_in_with_any(db, err);
-	if (code == RELMQ_OK && s->handler_timeout_ms > 0) { /* the session is for handlers */
-		code = relmq__db_runf(db, NULL, err, "SET " OWN_VALUES);
-		if (code == RELMQ_OK)
-			code = relmq__server_defaults_read(db, err);
-	}
+	if (code == RELMQ_OK && s->handler_timeout_ms > 0) /* the session is for handlers */
+		code = relmq__server_defaults_read(db, err);
 	if (code == RELMQ_OK)
 		code = set_session(db, lock_wait_s, doing, err);
 	if (code == RELMQ_OK && to_write)
