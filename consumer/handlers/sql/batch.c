@@ -411,9 +411,23 @@ void relmq__sql_batch_begin(relmq__sql_batch *b)
 		relmq__buf_add(&b->steps, &own, sizeof(own));
 }
 
+/* The schema has changed since the consumer's start, which would now be refused. The messages wait until it is
+ * repaired, as they do for a missing table. */
+static void refuse_set(batch *b, const relmq__sql_needs *needs)
+{
+	relmq_delivery *d = b->ds[b->added];
+	d->handler.cause = RELMQ__CAUSED_BY_DATABASE;
+	relmq_delivery_reason(d, "statement %zu: %s", needs->refused_statement + 1, needs->refusal.text);
+	relmq__sql_batch_fail(b, b->added, RELMQ_RETRY, true);
+}
+
 void relmq__sql_batch_add(relmq__sql_batch *b, relmq__sql_set *set, size_t same)
 {
-	if (set == NULL || !relmq__sql_source_begin(&b->source, b->ds[b->added], set->reads_json))
+	const relmq__sql_needs *needs = set != NULL ? relmq__sql_set_needs(set) : NULL;
+
+	if (needs != NULL && needs->refusal.code != RELMQ_OK)
+		refuse_set(b, needs);
+	else if (set == NULL || !relmq__sql_source_begin(&b->source, b->ds[b->added], set->reads_json))
 		relmq__sql_batch_fail(b, b->added, RELMQ_REJECT, true);
 	else if (b->added > 0 && must_go_stepwise(b, set))
 		b->closed = true;

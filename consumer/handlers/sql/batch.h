@@ -20,8 +20,10 @@ typedef enum relmq__sql_trust {
 /* What the statements need because of the code that they lead to: see hidden.h. It never changes. Workers may still
  * read one that was replaced, so each lasts until the handler is closed. */
 typedef struct relmq__sql_needs {
-	bool reads_id;    /* some statement, routine or trigger may call LAST_INSERT_ID() */
-	relmq__buf clear; /* the SET that follows each message, and clears its user variables; or empty */
+	bool reads_id;        /* some statement, routine or trigger may call LAST_INSERT_ID() */
+	relmq__buf clear;     /* the SET that follows each message, and clears its user variables; or empty */
+	relmq__error refusal; /* why the statements must not run; its code is RELMQ_OK if they may */
+	size_t refused_statement;
 	struct relmq__sql_needs *replaced;
 } relmq__sql_needs;
 

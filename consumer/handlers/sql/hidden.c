@@ -10,28 +10,17 @@
 #include "base/error.h"
 #include "base/minmax.h"
 #include "consumer/handlers/sql/carry.h"
+#include "consumer/handlers/sql/reach.h"
 #include "db/literal.h"
-
-#define CODE                                                                                         \
-	"SELECT CONVERT(ROUTINE_NAME USING utf8mb4), CONVERT(ROUTINE_DEFINITION USING utf8mb4)"      \
-	" FROM information_schema.ROUTINES WHERE ROUTINE_SCHEMA = DATABASE()"                        \
-	" AND ROUTINE_DEFINITION IS NOT NULL UNION ALL"                                              \
-	" SELECT CONVERT(EVENT_OBJECT_TABLE USING utf8mb4), CONVERT(ACTION_STATEMENT USING utf8mb4)" \
-	" FROM information_schema.TRIGGERS WHERE TRIGGER_SCHEMA = DATABASE() AND ACTION_STATEMENT IS NOT NULL"
 
 typedef relmq__sql_token token;
 typedef enum finding { ABSENT, HARMLESS, MATCHED } finding;
 
-typedef struct unit {
-	const char *name; /* of a routine, or of a trigger's table; NULL: a statement of the handler */
-	const char *text;
-	bool is_reached; /* the handler's statements lead to this code, directly or not */
-} unit;
+typedef relmq__sql_unit unit;
 
 typedef struct search {
 	relmq__db *db;
-	unit *units;
-	size_t count;
+	const relmq__sql_reach *reach;
 	const unit *unit; /* the code that is being read */
 	token name;
 	relmq_code code;
@@ -69,14 +58,6 @@ static bool has_word(const char *text, const char *word)
 		if ((at == text || !is_letter(at[-1])) && !is_letter(at[strlen(word)]))
 			return true;
 	return false;
-}
-
-static void reach(search *s, unit *from)
-{
-	from->is_reached = true;
-	for (unit *u = s->units; u < s->units + s->count; u++)
-		if (!u->is_reached && u->name != NULL && has_word(from->text, u->name))
-			reach(s, u);
 }
 
 /* --- one mention of the variable -------------------------------------------------------------- */
@@ -204,8 +185,9 @@ static finding find(search *s, token name, bool in_handler_only)
 	finding worst = ABSENT;
 	s->name = name;
 
-	for (const unit *u = s->units; u < s->units + s->count; u++) {
-		if (!u->is_reached || (in_handler_only && u->name != NULL))
+	for (size_t i = 0; i < s->reach->count; i++) {
+		const unit *u = &s->reach->units[i];
+		if (in_handler_only && u->name != NULL)
 			continue;
 
 		s->unit = u;
@@ -251,18 +233,18 @@ static void mark_hidden_uses(search *s, relmq__sql_set *set)
 }
 
 /* Replaces set->found, unless the code that the statements lead to needs the same as before. */
-static relmq_code renew_needs(const search *s, relmq__sql_set *set, relmq__error *err)
+static relmq_code renew_needs(const relmq__sql_reach *reach, relmq__sql_set *set, relmq__error *err)
 {
-	relmq__sql_needs now = { .reads_id = set->may_end }; /* the account may be unable to read a procedure */
-	for (const unit *u = s->units; u < s->units + s->count; u++) {
-		if (!u->is_reached)
-			continue;
-		relmq__sql_add_assigned(&now.clear, u->text);
-		now.reads_id = now.reads_id || has_word(u->text, "LAST_INSERT_ID");
+	relmq__sql_needs now = { .reads_id = set->may_end || reach->has_hidden_code };
+	for (size_t i = 0; i < reach->count; i++) {
+		relmq__sql_add_assigned(&now.clear, reach->units[i].text);
+		now.reads_id = now.reads_id || has_word(reach->units[i].text, "LAST_INSERT_ID");
 	}
+	(void) relmq__sql_reach_check(reach, &now.refused_statement, &now.refusal);
 
 	const relmq__sql_needs *before = relmq__sql_set_needs(set);
 	bool is_same = !now.clear.failed && now.reads_id == before->reads_id &&
+	    strcmp(now.refusal.text, before->refusal.text) == 0 &&
 	    strcmp(relmq__buf_text(&now.clear), relmq__buf_text(&before->clear)) == 0;
 	relmq__sql_needs *kept = is_same || now.clear.failed ? NULL : malloc(sizeof(*kept));
 	if (kept == NULL) {
@@ -284,36 +266,17 @@ void relmq__sql_hidden_free(relmq__sql_set *set)
 	}
 }
 
-static void add_units(search *s, const relmq__sql_statement *all, size_t count, MYSQL_RES *code)
-{
-	for (size_t i = 0; i < count; i++)
-		s->units[s->count++] = (unit){ .text = all[i].text.sql };
-	for (MYSQL_ROW row; code != NULL && (row = mysql_fetch_row(code)) != NULL;)
-		s->units[s->count++] = (unit){ .name = row[0], .text = row[1] };
-	for (size_t i = 0; i < count; i++)
-		reach(s, &s->units[i]);
-}
-
 relmq_code relmq__sql_hidden_find(relmq__db *db, relmq__sql_set *set, relmq__error *err)
 {
-	search s = { .db = db, .err = err };
-	relmq__buf sql = { 0 };
+	relmq__sql_reach reach = {};
+	search s = { .db = db, .reach = &reach, .err = err };
 
-	relmq__buf_adds(&sql, CODE);
-	MYSQL_RES *code = ask(&s, &sql);
-
-	s.units = calloc(1 + set->count + (code != NULL ? (size_t) mysql_num_rows(code) : 0), sizeof(*s.units));
-	if (s.units != NULL)
-		add_units(&s, set->all, set->count, code);
-	else
-		s.code = relmq__fail_nomem(err);
-
+	s.code = relmq__sql_reach_find(&reach, db, set->all, set->count, err);
 	if (s.code == RELMQ_OK)
-		s.code = renew_needs(&s, set, err);
+		s.code = renew_needs(&reach, set, err);
 	if (s.code == RELMQ_OK)
 		mark_hidden_uses(&s, set);
 
-	free(s.units);
-	mysql_free_result(code);
+	relmq__sql_reach_free(&reach);
 	return s.code;
 }

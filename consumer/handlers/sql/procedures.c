@@ -1,21 +1,13 @@
-/* consumer/handlers/sql/procedures.c - follows a statement's CALLs through the procedures that the account may read,
- * and finds a statement there that ends the transaction. Functions and triggers cannot have one. */
-#include <stdio.h>
+/* consumer/handlers/sql/procedures.c - judges the code that a handler's statements lead to. Only a procedure can end
+ * the transaction: functions and triggers cannot. */
 #include <string.h>
 
 #include "base/error.h"
 #include "base/failpoint.h"
-#include "consumer/handlers/sql/statement.h"
+#include "consumer/handlers/sql/reach.h"
 #include "sql/lexer.h"
 
-enum { NAME_SIZE = 64 * 4 + 1, PROCEDURES_MAX = 1000 };
-
 typedef relmq__sql_token token;
-
-typedef struct procedure {
-	char schema[NAME_SIZE]; /* "": the session's database */
-	char name[NAME_SIZE];
-} procedure;
 
 static token next(token t, const char *end)
 {
@@ -85,82 +77,60 @@ static token find_ending(const char *code)
 	return t;
 }
 
-/* --- the procedures that are called ------------------------------------------------------------ */
-
-static void copy_name(char out[NAME_SIZE], token t)
-{
-	size_t quotes = t.kind == RELMQ__SQL_QUOTED ? 1 : 0;
-	(void) snprintf(out, NAME_SIZE, "%.*s", (int) (t.len - 2 * quotes), t.at + quotes);
-}
-
-/* Appends each procedure that the code calls, unless `called` has it. A name without a database is in `schema`. */
-static void add_calls(relmq__buf *called, const char *code, const char *schema)
+/* The verb of an INSERT or UPDATE with IGNORE; an END token if the code has none. The server only warns of a value that
+ * it cuts there, and the procedure's next statement wipes the warning. */
+static token find_ignoring(const char *code)
 {
 	const char *end = code + strlen(code);
+	token t = next((token){ RELMQ__SQL_BLANK, code, 0 }, end);
 
-	for (token t = next((token){ RELMQ__SQL_BLANK, code, 0 }, end); t.kind != RELMQ__SQL_END; t = next(t, end)) {
-		if (!IS(t, "CALL"))
-			continue;
-
-		procedure p = {};
-		token name = next(t, end);
-		if (relmq__sql_is(next(name, end), '.')) {
-			copy_name(p.schema, name);
-			name = next(next(name, end), end);
-		} else {
-			(void) snprintf(p.schema, sizeof(p.schema), "%s", schema);
-		}
-		copy_name(p.name, name);
-
-		bool is_new = true;
-		for (size_t at = 0; is_new && at < called->len; at += sizeof(p))
-			is_new = memcmp(called->data + at, &p, sizeof(p)) != 0;
-		if (is_new && called->len < PROCEDURES_MAX * sizeof(p))
-			relmq__buf_add(called, &p, sizeof(p));
+	for (; t.kind != RELMQ__SQL_END; t = next(t, end)) {
+		token modifier = next(t, end);
+		if (IS(modifier, "LOW_PRIORITY", "HIGH_PRIORITY", "DELAYED"))
+			modifier = next(modifier, end);
+		if (IS(t, "INSERT", "UPDATE") && IS(modifier, "IGNORE"))
+			break;
 	}
+	return t;
 }
 
-static relmq_code check_procedure(relmq__db *db, const procedure *p, relmq__buf *called, relmq__error *err)
+/* --- all the code ------------------------------------------------------------------------------ */
+
+static relmq_code check_procedure(const relmq__sql_unit *p, relmq__error *err)
 {
-	MYSQL_RES *rows = NULL;
-	relmq_code code = relmq__db_askf(db, &rows, err,
-	    "SELECT ROUTINE_DEFINITION FROM information_schema.ROUTINES WHERE ROUTINE_TYPE = 'PROCEDURE'"
-	    " AND ROUTINE_SCHEMA = COALESCE(NULLIF(%s:text, ''), DATABASE()) AND LOWER(ROUTINE_NAME) = LOWER(%s:text)",
-	    p->schema, p->name);
-	if (code != RELMQ_OK)
-		return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? RELMQ_OK : code;
-
-	MYSQL_ROW row = mysql_fetch_row(rows);
-	const char *definition = row != NULL && row[0] != NULL ? row[0] : "";
-	add_calls(called, definition, p->schema);
-
-	token word = find_ending(definition);
+	token word = find_ending(p->text);
 	if (word.kind != RELMQ__SQL_END)
-		code = relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 		    "%.*s in procedure %s would end the transaction that relmq runs it in, so a retry could repeat its effect;"
 		    " call a procedure without that statement",
 		    (int) word.len, word.at, p->name);
-	mysql_free_result(rows);
-	return code;
+
+	word = find_ignoring(p->text);
+	if (word.kind != RELMQ__SQL_END)
+		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+		    "%.*s IGNORE in procedure %s would cut a value that does not fit, and relmq could not see that; remove"
+		    " IGNORE, and skip a duplicate by ON DUPLICATE KEY UPDATE id = id, or by a handler for error 1062",
+		    (int) word.len, word.at, p->name);
+	return RELMQ_OK;
 }
 
-relmq_code relmq__sql_check_procedures(relmq__db *db, const relmq__sql_statement *s, relmq__error *err)
+relmq_code relmq__sql_reach_check(const relmq__sql_reach *reach, size_t *statement, relmq__error *err)
 {
-	relmq__buf called = {};
-	relmq_code code = RELMQ_OK;
+	/* With 0, a test plays procedures that have changed since they were read. */
+	bool reads_procedures = RELMQ_FAIL_NUMBER("sql.reads_procedures", 1) != 0;
 
-	/* With 0, a test plays an account that may not read the procedures. */
-	if (RELMQ_FAIL_NUMBER("sql.reads_procedures", 1) != 0)
-		add_calls(&called, s->text.sql, "");
-
-	for (size_t at = 0; code == RELMQ_OK && at < called.len; at += sizeof(procedure)) {
-		procedure p; /* a copy, because `called` grows */
-		memcpy(&p, called.data + at, sizeof(p));
-		code = check_procedure(db, &p, &called, err);
+	for (size_t i = 0; reads_procedures && i < reach->count; i++) {
+		relmq_code code = reach->units[i].is_called ? check_procedure(&reach->units[i], err) : RELMQ_OK;
+		*statement = reach->units[i].statement;
+		if (code != RELMQ_OK)
+			return code;
 	}
 
-	if (code == RELMQ_OK && called.failed)
-		code = relmq__fail_nomem(err);
-	relmq__buf_free(&called);
-	return code;
+	*statement = reach->lasting.statement;
+	if (reach->lasting.text[0] == '\0')
+		return RELMQ_OK;
+	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+	    "it writes to %s, where no rollback undoes the write, so each retry would repeat it; convert that table with"
+	    " ALTER TABLE .. ENGINE = InnoDB",
+	    reach->lasting.text);
 }

@@ -8,6 +8,7 @@ list(APPEND relmq_library_sources
     consumer/handlers/sql/hidden.c
     consumer/handlers/sql/inserts.c
     consumer/handlers/sql/procedures.c
+    consumer/handlers/sql/reach.c
     consumer/handlers/sql/self_contained.c
     consumer/handlers/sql/sql.c
     consumer/handlers/sql/statement.c
@@ -17,4 +18,5 @@ list(APPEND relmq_library_sources
     consumer/handlers/sql/types.c
     consumer/handlers/sql/unseen.c
     consumer/handlers/sql/use.c
-    consumer/handlers/sql/value.c)
+    consumer/handlers/sql/value.c
+    consumer/handlers/sql/writes.c)

@@ -315,14 +315,18 @@ static relmq_code check(relmq__handler *base, relmq__db *db, relmq__error *err)
 				code = relmq__sql_statement_check_types(&s->all[i], db, &why);
 			if (code == RELMQ_OK)
 				code = check_statement(db, &s->all[i].text, &why);
-			if (code == RELMQ_OK)
-				code = relmq__sql_check_procedures(db, &s->all[i], &why);
 			if (code != RELMQ_OK)
 				return fail_statement(h, s, i, &why, err);
 		}
 	}
 
-	return read_schema(base, db, err);
+	relmq_code code = read_schema(base, db, err);
+	for (const statements *s = h->sets; code == RELMQ_OK && s < h->sets + h->count; s++) {
+		const relmq__sql_needs *needs = relmq__sql_set_needs(s);
+		if (needs->refusal.code != RELMQ_OK)
+			code = fail_statement(h, s, needs->refused_statement, &needs->refusal, err);
+	}
+	return code;
 }
 
 static void close_sql(relmq__handler *base)

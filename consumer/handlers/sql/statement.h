@@ -79,12 +79,6 @@ void relmq__sql_types_free(relmq__sql_type *types, size_t count);
 const char *relmq__sql_locks_warning(
     const relmq__sql_statement *statement, const relmq__consumer_queue *q, const relmq__db *db);
 
-/* --- procedures.c ---------------------------------------------------------------------------- */
-
-/** RELMQ_ECONFIG if the statement leads to a procedure that ends the transaction, as far as the account may read the
- *  procedures. RELMQ_EDB: an outage or a conflict. */
-[[nodiscard]] relmq_code relmq__sql_check_procedures(relmq__db *db, const relmq__sql_statement *s, relmq__error *err);
-
 /* --- inserts.c ------------------------------------------------------------------------------- */
 
 /* Tells whether statements only add rows. A batch of such statements locks no row that the application may be

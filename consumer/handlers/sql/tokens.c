@@ -64,7 +64,7 @@ static void link_groups(relmq__sql_tokens *s)
 bool relmq__sql_tokens_read(relmq__sql_tokens *s, const relmq__sql_template *t)
 {
 	const char *end = t->sql + strlen(t->sql);
-	const relmq__sql_part *part = t->parts, *parts_end = t->parts + t->count;
+	const relmq__sql_part *part = t->parts, *parts_end = t->count > 0 ? t->parts + t->count : t->parts;
 	*s = (relmq__sql_tokens){ .nodes = calloc((size_t) (end - t->sql) + 1, sizeof(*s->nodes)) };
 
 	for (const char *at = t->sql; s->nodes != NULL && at < end && *at != ';';) {

@@ -140,18 +140,6 @@ class SelfContained(Single):
         self.assertEqual(self.number("SELECT COUNT(*) FROM message_failure"), 0)
 
     @gate
-    def test_a_warning_does_not_repeat_a_write_that_outlasts_a_rollback(self):
-        self.allow_tables_without_transactions()
-        self.use("INSERT IGNORE INTO totals VALUES (CRC32(:msg_id) >> 1, 0)", "INSERT INTO runs (id) VALUES (:msg_id)",
-                 INSERT)
-        self.sql("ALTER TABLE runs ENGINE = MyISAM; INSERT INTO totals VALUES (CRC32('a') >> 1, 0)")
-        self.warm_up()
-        self.send(("a", "k", {"n": 1}))
-
-        self.effects_are("w0,w1,w2,a")
-        self.assertEqual(self.number("SELECT COUNT(*) FROM runs"), 4)
-
-    @gate
     def test_each_commit_frees_the_locks_of_a_handler_that_may_take_one(self):
         self.use(UPDATE, INSERT)
         self.sql(f"CREATE TABLE watched (n INT); CREATE VIEW shown AS SELECT {self.LOCK} AS n;"

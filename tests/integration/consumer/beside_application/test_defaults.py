@@ -56,6 +56,59 @@ class Procedures(Defaults):
                      "BEGIN UPDATE builds SET start = CASE WHEN 1 THEN commit ELSE start END ORDER BY commit; END"):
             self.assertNotIn("would end", self.verdict_on(body), body)
 
+    def test_ignore_is_refused_where_it_would_hide_a_cut_value(self):
+        for body in ("BEGIN INSERT IGNORE INTO effects VALUES (1e20); UPDATE stops SET passed = ROW_COUNT(); END",
+                     "update low_priority ignore effects SET n = 1e20"):
+            self.assertIn("in procedure Credit would cut a value", self.verdict_on(body))
+            self.assertIn("would cut a value", self.call("relmq-consumer", status=2))
+        self.assertNotIn("would cut", self.verdict_on("INSERT INTO effects VALUES (1) ON DUPLICATE KEY UPDATE n = n"))
+
+
+class Engines(Defaults):
+    def prepare(self):
+        super().prepare()
+        self.allow_tables_without_transactions()
+        self.sql(f"CREATE DATABASE {self.name}_b; CREATE TABLE {self.name}_b.log (n INT) ENGINE = MEMORY")
+        self.addCleanup(self.sql, f"DROP DATABASE {self.name}_b")
+
+        own = f"CREATE DEFINER = {self.config['mysql']['user']}"
+        self.sql("CREATE TABLE log (n INT) ENGINE = MyISAM; CREATE TABLE front (n INT);"
+                 "CREATE VIEW seen AS SELECT n FROM log; CREATE VIEW shown AS SELECT n FROM effects;"
+                 f"{own} PROCEDURE write_down () IF TRUE THEN DO 0; INSERT INTO seen VALUES (1); END IF;"
+                 f"{own} PROCEDURE {self.name}_b.far () DELETE FROM log;"
+                 f"{own} PROCEDURE prepares () BEGIN PREPARE s FROM 'UPDATE log SET n = 1'; EXECUTE s; END;"
+                 f"{own} FUNCTION noted () RETURNS INT DETERMINISTIC BEGIN REPLACE log SET n = 1; RETURN 1; END;"
+                 "CREATE TRIGGER notes AFTER UPDATE ON front FOR EACH ROW CALL write_down()")
+
+    def test_a_write_that_no_rollback_undoes_is_refused(self):
+        for statement in ("INSERT IGNORE `log` (n) VALUES (:payload.n)", f"UPDATE {self.name}_b.log SET n = 1",
+                          "UPDATE effects e JOIN log l USING (n) SET e.n = 1, l.n = 1", "DELETE FROM log",
+                          "DELETE l FROM effects JOIN log AS l USING (n)", "DELETE FROM log USING effects, log",
+                          "UPDATE seen SET n = 1", "CALL write_down()", f"CALL {self.name}_b.far", "CALL prepares()",
+                          "SELECT noted()", "INSERT INTO front VALUES (1) ON DUPLICATE KEY UPDATE n = 2"):
+            self.assertRegex(self.use(STORE, statement), r"statement 2: it writes to \w+\.log, a M\w+ table", statement)
+        self.assertIn("each retry would repeat it", self.call("relmq-consumer", status=2))
+
+    def test_a_read_is_not(self):
+        self.assertNotIn("warning", self.use(
+            "INSERT INTO effects SELECT n FROM log FOR UPDATE", "UPDATE effects e, log SET e.n = log.n",
+            "DELETE e FROM effects e JOIN log USING (n)", "DELETE FROM shown WHERE n IN (SELECT n FROM seen)",
+            "INSERT INTO front VALUES (REPLACE('1', 'log', ''))", isolation="read committed"))
+
+    def test_messages_wait_while_a_table_has_lost_its_transactions(self):
+        self.use(STORE, max_attempts=2, tiers=["100ms"])
+        self.write(1)
+        self.start("relmq", "run", fail="worker.schema_ms=0,breaker.refusal_ms=1")
+        self.until_sql(EFFECTS, 1)
+
+        self.sql("ALTER TABLE effects ENGINE = MyISAM")
+        self.write(2)
+        self.until(lambda: "a MyISAM table" in self.capture("relmq", "status", "--json", status=(0, 3)).stdout)
+        self.assertEqual(self.sql(EFFECTS), "1")
+
+        self.sql("ALTER TABLE effects ENGINE = InnoDB")
+        self.until_sql(EFFECTS, "1,2")
+
 
 class Results(Defaults):
     @gate

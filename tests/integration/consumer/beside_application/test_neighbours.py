@@ -219,7 +219,8 @@ class Queues(Shop):
     def test_no_wait_is_cut_short_where_a_rollback_would_leave_a_write(self):
         self.allow_tables_without_transactions()
         self.sql("CREATE TABLE journal (n INT) ENGINE = MyISAM;"
-                 "CREATE TRIGGER journal BEFORE UPDATE ON stops FOR EACH ROW INSERT INTO journal VALUES (1)")
+                 "CREATE PROCEDURE hidden () INSERT INTO journal VALUES (1);"  # relmq's account may not read it
+                 "CREATE TRIGGER journal BEFORE UPDATE ON stops FOR EACH ROW CALL hidden()")
         self.two_queues("UPDATE stops SET passed = @@innodb_lock_wait_timeout")
         self.start("relmq-consumer")
         self.send("slow", 1, keys=1)

@@ -122,7 +122,8 @@ class Sql(Prices):
         self.allow_tables_without_transactions()
         self.sql("SET max_heap_table_size = 16384; CREATE TABLE small (pad CHAR(255)) ENGINE=MEMORY")
         many = "INSERT INTO small SELECT 'x' FROM information_schema.COLLATIONS a, information_schema.COLLATIONS b"
-        self.use(handler=sql_handler(many), outage_limit="5s", on_error="attempt")  # also with that value
+        self.sql(f"CREATE PROCEDURE fill () {many}")  # relmq may not read it, or it would refuse the table's engine
+        self.use(handler=sql_handler("CALL fill()"), outage_limit="5s", on_error="attempt")  # also with that value
         self.write(change("a", 1))
         self.consumer()
 

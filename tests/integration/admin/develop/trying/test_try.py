@@ -106,7 +106,9 @@ class Sql(Trial):
                  "CREATE PROCEDURE hidden () BEGIN PREPARE s FROM 'INSERT INTO log VALUES (1)'; EXECUTE s; END")
         self.handle(PLACE)
         self.attempt("orders", '{"id": 2}')
-        for statement in "CALL hidden()", "INSERT INTO `log` VALUES (1)", "INSERT INTO front VALUES (1)":
+        self.handle(PLACE, "INSERT INTO `log` VALUES (1)")
+        self.assertIn("log, a MyISAM table", self.call("relmq", "try", "--call", "orders", "{}", status=2))
+        for statement in "CALL hidden()", "INSERT INTO front VALUES (1)":
             with self.subTest(statement):
                 self.configure(consumer={"queues": [sql_queue("orders", PLACE, statement)]})
                 self.assertRegex(self.attempt("orders", '{"id": 2}', status=1),

@@ -1,0 +1,312 @@
+/* consumer/handlers/sql/reach.c - works off a list of the routines and tables that code names. Each is looked up in
+ * information_schema, and the code that is found there extends the list. */
+#include "consumer/handlers/sql/reach.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/array.h"
+#include "base/error.h"
+#include "base/fit.h"
+#include "db/literal.h"
+
+enum { NAME_SIZE = 64 * 4 + 1, TARGETS_MAX = 5000 };
+
+typedef enum target_kind { PROCEDURE, FUNCTION, TABLE } target_kind;
+
+typedef struct target {
+	target_kind kind;
+	unsigned events;        /* for a table: how it is written */
+	bool is_called;         /* as in relmq__sql_unit */
+	char schema[NAME_SIZE]; /* "": the session's database */
+	char name[NAME_SIZE];
+} target;
+
+typedef struct search {
+	relmq__sql_reach *reach;
+	relmq__db *db;
+	relmq__buf targets; /* each once, in the order of their finding */
+	size_t statement;   /* the one that is being followed */
+	const char *schema; /* of the code that is being read, for its names without a database */
+	bool is_called;     /* that code is a statement of the handler, or a procedure that it calls */
+	relmq_code code;
+	relmq__error *err;
+} search;
+
+/* --- reading code ----------------------------------------------------------------------------- */
+
+static void copy_name(search *s, char out[NAME_SIZE], const relmq__sql_tokens *tokens, int i)
+{
+	char *name = relmq__sql_unquoted(tokens, i);
+	s->targets.failed |= name == NULL;
+	(void) relmq__fit_text(out, NAME_SIZE, "%s", name != NULL ? name : "");
+	free(name);
+}
+
+static void add_target(
+    search *s, target_kind kind, unsigned events, const relmq__sql_tokens *tokens, relmq__sql_span name)
+{
+	relmq__sql_token last = relmq__sql_at(tokens, name.last).token;
+	if (last.kind != RELMQ__SQL_WORD && last.kind != RELMQ__SQL_QUOTED)
+		return;
+
+	target t = { .kind = kind, .events = events, .is_called = kind == PROCEDURE && s->is_called };
+	copy_name(s, t.name, tokens, name.last);
+	if (name.first < name.last)
+		copy_name(s, t.schema, tokens, name.first);
+	else
+		(void) snprintf(t.schema, sizeof(t.schema), "%s", s->schema);
+
+	const target *all = (const void *) s->targets.data;
+	size_t count = s->targets.len / sizeof(t);
+	for (size_t i = 0; i < count; i++) {
+		bool is_same_use = all[i].kind == kind && all[i].events == events && all[i].is_called == t.is_called;
+		if (is_same_use && strcmp(all[i].name, t.name) == 0 && strcmp(all[i].schema, t.schema) == 0)
+			return;
+	}
+
+	if (count < TARGETS_MAX)
+		relmq__buf_add(&s->targets, &t, sizeof(t));
+	else
+		s->reach->has_hidden_code = true;
+}
+
+static void add_table(void *s, const relmq__sql_tokens *tokens, relmq__sql_span table, unsigned events)
+{
+	add_target(s, TABLE, events, tokens, table);
+}
+
+/* Any name before a "(" may be a stored function, unless it is known to be something else. */
+static void add_routines(search *s, const relmq__sql_tokens *tokens)
+{
+	for (int i = 1; i <= tokens->count; i++) {
+		if (relmq__sql_among(tokens, i, "CALL"))
+			add_target(s, PROCEDURE, 0, tokens, relmq__sql_name(tokens, i + 1));
+		if (!relmq__sql_is_unknown_call(tokens, i))
+			continue;
+
+		relmq__sql_span name = { relmq__sql_among(tokens, i - 1, ".") ? i - 2 : i, i };
+		if (!relmq__sql_among(tokens, name.first - 1, "CALL INTO"))
+			add_target(s, FUNCTION, 0, tokens, name);
+	}
+}
+
+/* Splits the text from `at` to `end` into tokens. On success the caller frees *copy and tokens->nodes. */
+static bool read_tokens(search *s, const char *at, const char *end, char **copy, relmq__sql_tokens *tokens)
+{
+	*copy = strndup(at, (size_t) (end - at));
+	if (*copy != NULL && relmq__sql_tokens_read(tokens, &(relmq__sql_template){ .sql = *copy }))
+		return true;
+
+	free(*copy);
+	s->targets.failed = true;
+	return false;
+}
+
+static void read_statement(search *s, const char *at, const char *end)
+{
+	char *copy;
+	relmq__sql_tokens tokens;
+	if (!read_tokens(s, at, end, &copy, &tokens))
+		return;
+
+	add_routines(s, &tokens);
+	relmq__sql_writes_find(&tokens, add_table, s);
+	free(tokens.nodes);
+	free(copy);
+}
+
+/* With `reads_strings`, each string counts as code too. */
+static void read_code(search *s, const char *at, const char *end, bool reads_strings)
+{
+	for (relmq__sql_token t = relmq__sql_next(at, end);; t = relmq__sql_next(t.at + t.len, end)) {
+		if (reads_strings && t.kind == RELMQ__SQL_QUOTED && *t.at != '`')
+			read_code(s, t.at + 1, t.at + t.len - 1, false);
+
+		if (t.kind == RELMQ__SQL_END || relmq__sql_is(t, ';')) {
+			read_statement(s, at, t.at);
+			at = t.at + t.len;
+		}
+		if (t.kind == RELMQ__SQL_END)
+			return;
+	}
+}
+
+/* `text` is NULL if the account may not read it. */
+static void add_unit(search *s, const target *origin, const char *text)
+{
+	relmq__sql_reach *r = s->reach;
+	if (text == NULL) {
+		r->has_hidden_code = true;
+		return;
+	}
+	if (!relmq__array_make_room(&r->units, r->count, &r->capacity, sizeof(*r->units))) {
+		s->targets.failed = true;
+		return;
+	}
+
+	relmq__sql_unit *u = &r->units[r->count++];
+	*u = (relmq__sql_unit){ .text = strdup(text), .statement = s->statement };
+	if (origin != NULL) {
+		u->name = strdup(origin->name);
+		u->is_called = origin->is_called;
+	}
+	s->targets.failed |= u->text == NULL || (origin != NULL && u->name == NULL);
+
+	s->schema = origin != NULL ? origin->schema : "";
+	s->is_called = origin == NULL || origin->is_called;
+	bool prepares = strcasestr(text, "PREPARE") != NULL || strcasestr(text, "IMMEDIATE") != NULL;
+	read_code(s, text, text + strlen(text), prepares);
+}
+
+/* --- looking names up ------------------------------------------------------------------------- */
+
+/* Runs `select` for the rows whose columns `schema` and `name` name the target. NULL: a failure, or the server has
+ * refused the query, which hides the code. Without the "=", MariaDB would read every database's folder. */
+static MYSQL_RES *look_up(search *s, const char *select, const char *schema, const char *name, const target *t)
+{
+	relmq__buf sql = { 0 };
+	relmq__error why = {};
+	MYSQL_RES *rows = NULL;
+	if (s->code != RELMQ_OK)
+		return NULL;
+
+	relmq__buf_addf(&sql, "%s WHERE %s = ", select, schema);
+	if (t->schema[0] != '\0')
+		relmq__sql_addf(&sql, "%s:text", t->schema);
+	else
+		relmq__buf_adds(&sql, "DATABASE()");
+	if (t->kind == TABLE)
+		relmq__sql_addf(&sql, " AND %s = %s:text", name, t->name);
+	else
+		relmq__sql_addf(&sql, " AND LOWER(%s) = LOWER(%s:text) AND ROUTINE_TYPE = %s:text", name, t->name,
+		    t->kind == PROCEDURE ? "PROCEDURE" : "FUNCTION");
+
+	relmq_code code = relmq__db_ask(s->db, &sql, &rows, &why);
+	relmq__buf_free(&sql);
+
+	if (code == RELMQ_EDB && s->db->class == RELMQ__DB_PERMANENT) {
+		s->reach->has_hidden_code = true;
+	} else if (code != RELMQ_OK) {
+		s->code = code;
+		if (s->err != NULL)
+			*s->err = why;
+	}
+	return rows;
+}
+
+static MYSQL_ROW next_row(MYSQL_RES *rows)
+{
+	return rows != NULL ? mysql_fetch_row(rows) : NULL;
+}
+
+/* A procedure on which the account has no right has no row. A function without a row is taken for a built-in one. */
+static void follow_routine(search *s, const target *t)
+{
+	MYSQL_RES *rows = look_up(
+	    s, "SELECT ROUTINE_DEFINITION FROM information_schema.ROUTINES", "ROUTINE_SCHEMA", "ROUTINE_NAME", t);
+	MYSQL_ROW row = next_row(rows);
+
+	if (row != NULL || t->kind == PROCEDURE)
+		add_unit(s, t, row != NULL ? row[0] : NULL);
+	mysql_free_result(rows);
+}
+
+static void follow_view(search *s, const target *t)
+{
+	MYSQL_RES *rows =
+	    look_up(s, "SELECT VIEW_DEFINITION FROM information_schema.VIEWS", "TABLE_SCHEMA", "TABLE_NAME", t);
+	MYSQL_ROW row = next_row(rows);
+	char *copy;
+	relmq__sql_tokens tokens;
+
+	s->schema = t->schema;
+	if (row == NULL || row[0] == NULL || row[0][0] == '\0') {
+		s->reach->has_hidden_code = true; /* the tables behind the view may have triggers */
+	} else if (read_tokens(s, row[0], row[0] + strlen(row[0]), &copy, &tokens)) {
+		relmq__sql_writes_of_view(&tokens, t->events, add_table, s);
+		free(tokens.nodes);
+		free(copy);
+	}
+	mysql_free_result(rows);
+}
+
+static unsigned event_of(const char *name)
+{
+	if (strcmp(name, "INSERT") == 0)
+		return RELMQ__SQL_INSERTS;
+	if (strcmp(name, "UPDATE") == 0)
+		return RELMQ__SQL_UPDATES;
+	return strcmp(name, "DELETE") == 0 ? RELMQ__SQL_DELETES : ~0U; /* one trigger for several events */
+}
+
+static void follow_triggers(search *s, const target *t)
+{
+	enum { EVENT, TEXT };
+	MYSQL_RES *rows = look_up(s, "SELECT EVENT_MANIPULATION, ACTION_STATEMENT FROM information_schema.TRIGGERS",
+	    "EVENT_OBJECT_SCHEMA", "EVENT_OBJECT_TABLE", t);
+
+	for (MYSQL_ROW row; (row = next_row(rows)) != NULL;)
+		if ((event_of(row[EVENT]) & t->events) != 0)
+			add_unit(s, t, row[TEXT]);
+	mysql_free_result(rows);
+}
+
+/* A temporary table is left out, because it ends with the session's reset. */
+static void follow_table(search *s, const target *t)
+{
+	enum { SCHEMA, TYPE, ENGINE, LACKS_TRANSACTIONS };
+	MYSQL_RES *rows = look_up(s,
+	    "SELECT TABLE_SCHEMA, TABLE_TYPE, ENGINE, TABLE_TYPE <> 'TEMPORARY' AND ENGINE IN"
+	    " (SELECT e.ENGINE FROM information_schema.ENGINES e WHERE e.TRANSACTIONS <> 'YES')"
+	    " FROM information_schema.TABLES",
+	    "TABLE_SCHEMA", "TABLE_NAME", t);
+	MYSQL_ROW row = next_row(rows);
+
+	bool is_lasting = row != NULL && row[LACKS_TRANSACTIONS] != NULL && row[LACKS_TRANSACTIONS][0] == '1';
+	if (is_lasting && s->reach->lasting.text[0] == '\0') {
+		(void) relmq__fit_text(s->reach->lasting.text, sizeof(s->reach->lasting.text), "%s.%s, a %s table",
+		    row[SCHEMA], t->name, row[ENGINE]);
+		s->reach->lasting.statement = s->statement;
+	}
+
+	if (row != NULL && strcmp(row[TYPE], "VIEW") == 0)
+		follow_view(s, t);
+	else if (row != NULL)
+		follow_triggers(s, t);
+	mysql_free_result(rows);
+}
+
+relmq_code relmq__sql_reach_find(
+    relmq__sql_reach *reach, relmq__db *db, const relmq__sql_statement *all, size_t count, relmq__error *err)
+{
+	search s = { .reach = reach, .db = db, .err = err };
+
+	for (size_t at = 0; s.statement < count; s.statement++) {
+		add_unit(&s, NULL, all[s.statement].text.sql);
+
+		for (; at < s.targets.len && !s.targets.failed; at += sizeof(target)) {
+			target t; /* a copy, because the list grows */
+			memcpy(&t, s.targets.data + at, sizeof(t));
+			if (t.kind == TABLE)
+				follow_table(&s, &t);
+			else
+				follow_routine(&s, &t);
+		}
+	}
+
+	if (s.code == RELMQ_OK && s.targets.failed)
+		s.code = relmq__fail_nomem(err);
+	relmq__buf_free(&s.targets);
+	return s.code;
+}
+
+void relmq__sql_reach_free(relmq__sql_reach *reach)
+{
+	for (size_t i = 0; i < reach->count; i++) {
+		free(reach->units[i].name);
+		free(reach->units[i].text);
+	}
+	free(reach->units);
+}
