@@ -60,6 +60,9 @@ static bool runs_singly(const relmq__work_queue *q)
 void relmq__work_queue_size_batches(relmq__work_queue *q, const relmq__consumer_settings *s)
 {
 	int64_t configured = q->settings->batch_max > 0 ? q->settings->batch_max : s->batch_max;
+	if (atomic_load(&q->handler->needs_reset))
+		configured = 1;
+
 	atomic_store(&q->could_batch, configured > 1 && runs_singly(q));
 	atomic_store(&q->batch_max, runs_singly(q) ? 1 : (size_t) configured);
 }

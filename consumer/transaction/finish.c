@@ -100,7 +100,7 @@ static relmq_code check_after_code(relmq__transaction *t, relmq__error *err)
 	if (!t->cursor.ended && !t->db->state.changed) {
 		relmq__multi_query_reset(multi);
 		size_t release = relmq__multi_query_say(multi, RELMQ__SAVEPOINT_RELEASE);
-		size_t changes = relmq__handler_session_ask_for_changes(multi);
+		size_t changes = relmq__handler_session_ask_for_changes(t->db, multi);
 
 		relmq_code code = relmq__multi_query_run(t->db, multi, err);
 		bool is_refused =
@@ -180,6 +180,7 @@ relmq_code relmq__transaction_commit(
 
 	RELMQ_FAIL_POINT("consumer.committed");
 	t->db->state.changed |= !t->db->state.tracked && t->queue->handler->calls_procedures;
+	t->db->state.changed |= atomic_load(&t->queue->handler->needs_reset);
 	relmq__handler_session_end(t->db, true);
 	return RELMQ_OK;
 }

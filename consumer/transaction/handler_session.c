@@ -131,10 +131,30 @@ static relmq_code prepare_to_free_locks(relmq__db *db, relmq__error *err)
 	return unless_refused(db, code);
 }
 
-/* Counts the statements of this session that can have changed it, also those of routines and triggers. */
-static const char ask_for_changes[] =
-    "SHOW SESSION STATUS WHERE Variable_name IN ('Com_set_option', 'Com_set_role', 'Com_prepare_sql',"
-    " 'Com_create_table', 'Com_create_temporary_table', 'Com_lock_tables', 'Com_xa_start', 'Com_ha_open')";
+relmq_code relmq__handler_session_lists_variables(relmq__db *db, bool *lists, relmq__error *err)
+{
+	int64_t has_variable = 0;
+	*lists = false;
+	if (!db->is_mariadb)
+		return RELMQ_OK;
+
+	relmq_code code = relmq__db_number(db, 0, &has_variable, err, "%s", RELMQ__ASK_FOR_VARIABLES);
+	*lists = code == RELMQ_OK && has_variable == 0;
+	return unless_refused(db, code);
+}
+
+#define ASK_FOR_COUNTS                                                                                     \
+	"SHOW SESSION STATUS WHERE Variable_name IN ('Com_set_option', 'Com_set_role', 'Com_prepare_sql'," \
+	" 'Com_create_table', 'Com_create_temporary_table', 'Com_lock_tables', 'Com_xa_start', 'Com_ha_open')"
+
+/* Counts the statements of this session that can have changed it, also those of routines and triggers. No count tells
+ * of a user variable that INTO or := has assigned. So with such a variable, a count that always grows joins the sum. */
+static const char *ask_for_changes(const relmq__db *db)
+{
+	if (db->state.lists_variables)
+		return ASK_FOR_COUNTS " OR Variable_name = 'Questions' AND EXISTS (" RELMQ__ASK_FOR_VARIABLES ")";
+	return ASK_FOR_COUNTS;
+}
 
 static int64_t sum_changes(MYSQL_RES *rows)
 {
@@ -147,7 +167,7 @@ static int64_t sum_changes(MYSQL_RES *rows)
 static relmq_code count_changes(relmq__db *db, int64_t *count, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
-	relmq_code code = relmq__db_askf(db, &rows, err, "%s", ask_for_changes);
+	relmq_code code = relmq__db_askf(db, &rows, err, "%s", ask_for_changes(db));
 
 	*count = code == RELMQ_OK ? sum_changes(rows) : 0;
 	mysql_free_result(rows);
@@ -189,6 +209,8 @@ relmq_code relmq__handler_session_begin(relmq__db *db, bool is_code, relmq__time
 		code = note_roles(db, err);
 	if (code == RELMQ_OK && is_new)
 		code = prepare_to_free_locks(db, err);
+	if (code == RELMQ_OK && is_new)
+		code = relmq__handler_session_lists_variables(db, &db->state.lists_variables, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_limit_silence(db, !is_code, err);
 
@@ -242,9 +264,9 @@ static relmq_code restore(relmq__db *db, relmq__multi_query *multi, relmq__error
 	return code;
 }
 
-size_t relmq__handler_session_ask_for_changes(relmq__multi_query *multi)
+size_t relmq__handler_session_ask_for_changes(const relmq__db *db, relmq__multi_query *multi)
 {
-	size_t at = relmq__multi_query_ask(multi, ask_for_changes);
+	size_t at = relmq__multi_query_ask(multi, ask_for_changes(db));
 	relmq__multi_query_send_ahead(multi);
 	return at;
 }
@@ -411,9 +433,7 @@ void relmq__handler_session_roll_back(relmq__db *db)
 	(void) relmq__multi_query_say(&multi, "ROLLBACK");
 	(void) relmq__multi_query_say(&multi, "SET session_track_state_change = 1");
 	relmq__handler_session_add_locks(db, &multi);
-	size_t variables = relmq__multi_query_ask(&multi,
-	    "SELECT 1 FROM information_schema.USER_VARIABLES"
-	    " WHERE VARIABLE_VALUE IS NOT NULL AND LEFT(VARIABLE_NAME, 6) <> 'relmq_' LIMIT 1");
+	size_t variables = relmq__multi_query_ask(&multi, RELMQ__ASK_FOR_VARIABLES);
 
 	bool has_run = relmq__multi_query_run(db, &multi, &ignored) == RELMQ_OK;
 	if (has_run) {

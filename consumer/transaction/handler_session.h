@@ -13,6 +13,15 @@
 #include "consumer/queue/work_queue.h"
 #include "db/multi_query.h"
 
+/* Has a row if a user variable of a handler has a value. Only MariaDB has that table. */
+#define RELMQ__ASK_FOR_VARIABLES                          \
+	"SELECT 1 FROM information_schema.USER_VARIABLES" \
+	" WHERE VARIABLE_VALUE IS NOT NULL AND LEFT(VARIABLE_NAME, 6) <> 'relmq_'"
+
+/** Call between messages. Whether RELMQ__ASK_FOR_VARIABLES works, and finds no variable, such as one of
+ *  init_connect. */
+[[nodiscard]] relmq_code relmq__handler_session_lists_variables(relmq__db *db, bool *lists, relmq__error *err);
+
 /** The time-out of a queue's handler; 0 ms unless that is a `sql` or C handler. */
 relmq__time_limit relmq__handler_session_limit(const relmq__work_queue *q, const relmq__mysql_settings *s);
 /** The isolation level of a queue's handler. A saga's coordinator touches only relmq's tables, and keeps theirs. */
@@ -29,7 +38,7 @@ void relmq__handler_session_compare(
 [[nodiscard]] relmq_code relmq__handler_session_begin(relmq__db *db, bool is_code, relmq__time_limit limit,
     relmq__isolation_level level, const char *zone, relmq__error *err);
 /** Appends the question whether code has changed the session, and returns its position. */
-size_t relmq__handler_session_ask_for_changes(relmq__multi_query *multi);
+size_t relmq__handler_session_ask_for_changes(const relmq__db *db, relmq__multi_query *multi);
 /** Sets db->state.changed by the answer to that question. */
 void relmq__handler_session_read_changes(relmq__db *db, MYSQL_RES *rows);
 /** If the session was changed, restores what relmq's own statements depend on. Leaves the transaction open, except

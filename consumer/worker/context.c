@@ -141,6 +141,11 @@ static relmq_code check_once(relmq__worker_context *w, relmq__error *err)
 	for (size_t i = 0; i < w->env->queue_count && code == RELMQ_OK; i++) {
 		code = check_queue(w, &w->env->queues[i], err);
 		relmq__work_queue_size_batches(&w->env->queues[i], &w->env->settings->consumer);
+		if (code == RELMQ_OK && atomic_load(&w->env->queues[i].handler->needs_reset))
+			LOG_INFO("worker",
+			    "queue %s: relmq may not read all routines of the handler, so each message gets a reset session"
+			    " and no batch, which is slower; see \"Change the session\" in the manual",
+			    w->env->queues[i].settings->queue);
 		if (code == RELMQ_OK)
 			relmq__share_check_rollback(w, &w->env->queues[i]);
 		put_off_schema(&w->env->queues[i], 0);

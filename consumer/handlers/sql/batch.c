@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "consumer/handlers/sql/unseen.h"
 #include "consumer/transaction/done_cursor.h"
+#include "consumer/transaction/handler_session.h"
 #include "db/guest.h"
 #include "db/session.h"
 #include "records/message/reason.h"
@@ -179,7 +180,7 @@ static bool is_last(const step *s)
 {
 	const statement *st = &s->set->all[s->index];
 	return s->index + 1 == s->set->count && st->counts_changes && !st->text.repeats && !s->set->may_end &&
-	    relmq__sql_set_needs(s->set)->clear.len == 0;
+	    relmq__sql_set_needs(s->set)->clear.len == 0 && !relmq__sql_set_needs(s->set)->has_hidden_code;
 }
 
 /* Whether SHOW WARNINGS must follow the statement, because the next one wipes its warnings. Without it, a warning costs
@@ -388,6 +389,9 @@ static void add_message(batch *b, relmq__sql_set *set, size_t same, bool stepwis
 		relmq__sql_step_add_own(b, s, RELMQ__STEP_OWN, clear->failed ? "" : clear->data);
 		b->multi.sql.failed |= clear->failed;
 	}
+
+	if (relmq__sql_set_needs(set)->has_hidden_code && b->db->state.lists_variables)
+		relmq__sql_step_add_own(b, s, RELMQ__STEP_VARIABLES, RELMQ__ASK_FOR_VARIABLES);
 
 	if (guarded)
 		relmq__sql_step_add_own(b, s, RELMQ__STEP_END_GUARD, RELMQ__SAVEPOINT_RELEASE);

@@ -22,6 +22,7 @@ typedef enum relmq__sql_trust {
 typedef struct relmq__sql_needs {
 	bool reads_id;        /* some statement, routine or trigger may call LAST_INSERT_ID() */
 	relmq__buf clear;     /* the SET that follows each message, and clears its user variables; or empty */
+	bool has_hidden_code; /* a routine or trigger that relmq may not read can assign other variables */
 	relmq__error refusal; /* why the statements must not run; its code is RELMQ_OK if they may */
 	size_t refused_statement;
 	struct relmq__sql_needs *replaced;
@@ -52,7 +53,8 @@ static inline const relmq__sql_needs *relmq__sql_set_needs(const relmq__sql_set 
 /** Whether one INSERT can serve many messages now. */
 static inline bool relmq__sql_set_is_shared(const relmq__sql_set *set)
 {
-	return set->shared && relmq__sql_set_needs(set)->clear.len == 0;
+	const relmq__sql_needs *needs = relmq__sql_set_needs(set);
+	return set->shared && needs->clear.len == 0 && !needs->has_hidden_code;
 }
 
 /* For `relmq try`. The statements of an observed batch go one by one. */
@@ -108,6 +110,7 @@ typedef enum relmq__sql_step_role {
 	RELMQ__STEP_EFFECT,
 	RELMQ__STEP_SAVED_COUNT,
 	RELMQ__STEP_WARNINGS,
+	RELMQ__STEP_VARIABLES,
 	RELMQ__STEP_CLOCK_GUARD,
 	RELMQ__STEP_SAVEPOINT,
 	RELMQ__STEP_END_GUARD,

@@ -235,7 +235,8 @@ static void mark_hidden_uses(search *s, relmq__sql_set *set)
 /* Replaces set->found, unless the code that the statements lead to needs the same as before. */
 static relmq_code renew_needs(const relmq__sql_reach *reach, relmq__sql_set *set, relmq__error *err)
 {
-	relmq__sql_needs now = { .reads_id = set->may_end || reach->has_hidden_code };
+	relmq__sql_needs now = { .reads_id = set->may_end || reach->has_hidden_code,
+		.has_hidden_code = reach->has_hidden_code };
 	for (size_t i = 0; i < reach->count; i++) {
 		relmq__sql_add_assigned(&now.clear, reach->units[i].text);
 		now.reads_id = now.reads_id || has_word(reach->units[i].text, "LAST_INSERT_ID");
@@ -244,7 +245,7 @@ static relmq_code renew_needs(const relmq__sql_reach *reach, relmq__sql_set *set
 
 	const relmq__sql_needs *before = relmq__sql_set_needs(set);
 	bool is_same = !now.clear.failed && now.reads_id == before->reads_id &&
-	    strcmp(now.refusal.text, before->refusal.text) == 0 &&
+	    now.has_hidden_code == before->has_hidden_code && strcmp(now.refusal.text, before->refusal.text) == 0 &&
 	    strcmp(relmq__buf_text(&now.clear), relmq__buf_text(&before->clear)) == 0;
 	relmq__sql_needs *kept = is_same || now.clear.failed ? NULL : malloc(sizeof(*kept));
 	if (kept == NULL) {

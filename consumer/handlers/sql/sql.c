@@ -16,6 +16,7 @@
 #include "consumer/handlers/sql/hidden.h"
 #include "consumer/handlers/sql/template.h"
 #include "consumer/transaction/done_cursor.h"
+#include "consumer/transaction/handler_session.h"
 #include "db/session.h"
 #include "mq/fields.h"
 #include "records/routes/routes.h"
@@ -284,18 +285,23 @@ static relmq_code read_schema(relmq__handler *base, relmq__db *db, relmq__error 
 {
 	const sql_handler *h = (const sql_handler *) base;
 	relmq_code code = RELMQ_OK;
+	bool has_hidden_code = false, lists_variables = false;
 	bool locks_rows = false, is_self_contained = !base->calls_procedures;
 
 	for (statements *s = h->sets; s < h->sets + h->count && code == RELMQ_OK; s++) {
 		code = relmq__sql_hidden_find(db, s, err);
+		has_hidden_code = has_hidden_code || relmq__sql_set_needs(s)->has_hidden_code;
 		if (code == RELMQ_OK && base->only_inserts)
 			code = relmq__sql_inserts_find_locks(db, s->all, s->count, &locks_rows, err);
 		for (size_t i = 0; code == RELMQ_OK && is_self_contained && i < s->count; i++)
 			code = relmq__sql_check_self_contained(db, &s->all[i], &is_self_contained, err);
 	}
+	if (code == RELMQ_OK && has_hidden_code)
+		code = relmq__handler_session_lists_variables(db, &lists_variables, err);
 	if (code != RELMQ_OK)
 		return code;
 
+	atomic_store(&base->needs_reset, has_hidden_code && !lists_variables);
 	atomic_store(&base->inserts_lock_rows, locks_rows);
 	atomic_store(&base->is_self_contained, is_self_contained);
 	return RELMQ_OK;

@@ -79,7 +79,7 @@ void relmq__sql_step_add_own(batch *b, step s, relmq__sql_step_role r, const cha
 	relmq__buf_reset(b->sql);
 	relmq__buf_adds(b->sql, sql);
 
-	if (r == RELMQ__STEP_WARNINGS)
+	if (r == RELMQ__STEP_WARNINGS || r == RELMQ__STEP_VARIABLES)
 		relmq__sql_step_add(b, s, RELMQ__MULTI_ROWS);
 	else if (r == RELMQ__STEP_OWN || r == RELMQ__STEP_CLOCK_GUARD || r == RELMQ__STEP_SAVED_COUNT)
 		relmq__sql_step_add(b, s, RELMQ__MULTI_VARIABLES);
@@ -265,6 +265,8 @@ bool relmq__sql_batch_flush(batch *b)
 	for (size_t i = 0; i < done; i++) {
 		if (step_at(b, i)->role == RELMQ__STEP_SAVEPOINT && b->ds[0]->txn.cursor != NULL)
 			b->ds[0]->txn.cursor->unmarked = b->ds + step_at(b, i)->message;
+		if (step_at(b, i)->role == RELMQ__STEP_VARIABLES && b->multi.results[i].rows != NULL)
+			b->db->state.changed |= mysql_num_rows(b->multi.results[i].rows) > 0;
 		if (step_at(b, i)->role != RELMQ__STEP_EFFECT || step_at(b, i)->message == failed)
 			continue;
 		if (!check_result(b, i))

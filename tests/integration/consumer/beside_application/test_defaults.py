@@ -222,6 +222,47 @@ class Values(Defaults):
         self.assertIn("ordered against a text column", self.call("relmq-consumer", status=2))
 
 
+class Variables(Defaults):
+    """A query that finds no row leaves its variable as it was: with the value of another customer's message."""
+
+    FIND = "SELECT n INTO @discount FROM discounts WHERE n = {}"
+
+    def expect_one_discount(self, *statements, **keys):
+        self.use(*statements, workers=1, **keys)
+        self.sql("DELETE FROM effects; DELETE FROM message_inbox")
+        self.write(*range(10))
+        process = self.start("relmq", "run")
+        self.until_done(10)
+        self.stop(process)
+        self.assertEqual(self.sql("SELECT COUNT(*), COUNT(n) FROM effects"), "10 1", (statements, keys))
+
+    def prepare(self):
+        super().prepare()
+        self.sql("CREATE TABLE discounts (n INT); INSERT INTO discounts VALUES (3)")
+
+    def test_a_procedure_that_relmq_may_not_read(self):
+        self.sql(f"CREATE PROCEDURE bill (m INT) BEGIN {self.FIND.format('m')};"
+                 " INSERT INTO effects VALUES (@discount); END")
+        for batch_max in 1, 10:
+            self.expect_one_discount("CALL bill(:payload.n)", batch_max=batch_max)
+
+    def test_a_trigger_in_another_database(self):
+        other = f"{self.name}_b"
+        self.sql(f"CREATE DATABASE {other}; CREATE TABLE {other}.bills (n INT);"
+                 f"CREATE TRIGGER {other}.bills BEFORE INSERT ON {other}.bills FOR EACH ROW BEGIN"
+                 f" SELECT n INTO @discount FROM {self.name}.discounts WHERE n = NEW.n;"
+                 f" INSERT INTO {self.name}.effects VALUES (@discount); END")
+        self.addCleanup(self.sql, f"DROP DATABASE {other}")
+        self.expect_one_discount(f"INSERT INTO {other}.bills VALUES (:payload.n)", batch_max=10)
+
+    def test_a_c_handler_on_mariadb(self):
+        if "MariaDB" not in self.sql("SELECT VERSION()"):
+            return  # MySQL shows an ordinary account no user variables
+        for kind, batch_max in ("plugin", 1), ("plugin", 10), ("step", 1):
+            self.expect_one_discount(self.FIND.format(":payload.n"), "INSERT INTO effects VALUES (@discount)",
+                                     kind=kind, batch_max=batch_max)
+
+
 class Servers(Defaults):
     def test_the_settings_that_a_session_inherits(self):
         self.keep_session()  # the test's own session inherits nothing
