@@ -26,8 +26,9 @@ typedef struct relmq__handler_ops {
 	relmq_verdict (*run_batch)(relmq__handler *h, relmq_delivery **ds, size_t n, size_t *ran, relmq__db *db,
 	    relmq__buf *scratch, int64_t until_ms);
 	/** Checks once, before consuming, that the database is ready for the handler; changes nothing. May be NULL.
-	 *  RELMQ_ECONFIG with RELMQ_F_FATAL: not ready, and the program exits. RELMQ_EDB: an outage or a conflict, so
-	 *  call again. */
+	 *  RELMQ_ECONFIG with RELMQ_F_FATAL: not ready, and the program exits. RELMQ_ECONFIG with RELMQ_F_RETRY: the
+	 *  handler may run, but its messages will wait for a table, a column or a right. RELMQ_EDB: an outage or a
+	 *  conflict, so call again. */
 	relmq_code (*check)(relmq__handler *h, relmq__db *db, relmq__error *err);
 	/** Reads again what `check` has concluded from the schema, while other workers run the handler. Call outside a
 	 *  transaction. After a failure, the earlier conclusions stay. May be NULL. */

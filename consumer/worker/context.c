@@ -98,7 +98,16 @@ static relmq_code check_queue(relmq__worker_context *w, const relmq__work_queue 
 		code = relmq__on_park_check(&w->db, &why);
 	if (code == RELMQ_OK)
 		code = relmq__db_check_zone(&w->db, relmq__handler_session_zone(q), &why);
-	return code == RELMQ_OK ? relmq__work_queue_check(q, &w->db, err) : relmq__work_queue_error(q, &why, err);
+	if (code != RELMQ_OK)
+		return relmq__work_queue_error(q, &why, err);
+
+	/* One broken table must not stop the other queues. Its messages fail at no cost, and status reports that. */
+	code = relmq__work_queue_check(q, &w->db, err);
+	if (code != RELMQ_ECONFIG || err->flags != RELMQ_F_RETRY)
+		return code;
+
+	LOG_ERROR("worker", "%s; its messages wait until that is fixed", err->text);
+	return RELMQ_OK;
 }
 
 static void put_off_schema(relmq__work_queue *q, int64_t took_ms)

@@ -31,9 +31,8 @@ void relmq__setup_statements(const relmq__settings *s)
 			code = relmq__consumer_prepare(q, &db, warn, &err);
 
 		if (code == RELMQ_ECONFIG) {
-			(void) relmq__program_fail(
-			    "setup: warning: queue %s: %s; its consumer cannot start until that is fixed", q->queue,
-			    err.text);
+			(void) relmq__program_fail("setup: warning: queue %s: %s; %s until that is fixed", q->queue,
+			    err.text, err.flags == RELMQ_F_RETRY ? "its messages wait" : "its consumer cannot start");
 		} else if (code != RELMQ_OK) {
 			(void) relmq__program_fail("setup: warning: the statements were not all checked: %s", err.text);
 			break;

@@ -72,8 +72,10 @@ static relmq_code refused(relmq__db *db, relmq__error *err)
 		return code;
 	}
 
-	return relmq__fail_from(err, RELMQ_ECONFIG, RELMQ_F_FATAL, RELMQ_FROM_MYSQL, (int) number, "error %u: %s%s",
-	    number, number == ER_PARSE_ERROR ? "syntax error " : "", error_position(number, mysql_error(db->mysql)));
+	bool is_broken_table = relmq__db_cause_of(number, why.sqlstate) == RELMQ__CAUSED_BY_DATABASE;
+	return relmq__fail_from(err, RELMQ_ECONFIG, is_broken_table ? RELMQ_F_RETRY : RELMQ_F_FATAL, RELMQ_FROM_MYSQL,
+	    (int) number, "error %u: %s%s", number, number == ER_PARSE_ERROR ? "syntax error " : "",
+	    error_position(number, mysql_error(db->mysql)));
 }
 
 static relmq_code prepare(relmq__db *db, const relmq__buf *sql, unsigned long params, relmq__error *err)
@@ -98,8 +100,8 @@ static relmq_code prepare(relmq__db *db, const relmq__buf *sql, unsigned long pa
 /**
  * The server prepares the statement, with a placeholder for each parameter, and discards it. Nothing runs, and no
  * table stays locked.
- * RELMQ_ECONFIG with RELMQ_F_FATAL: the statement is wrong or not permitted. RELMQ_EDB: an outage or a conflict, which
- * says nothing about the statement.
+ * RELMQ_ECONFIG with RELMQ_F_FATAL: the statement is wrong. With RELMQ_F_RETRY: it lacks a table, a column or a right.
+ * RELMQ_EDB: an outage or a conflict, which says nothing about the statement.
  */
 static relmq_code check_statement(relmq__db *db, const relmq__sql_template *t, relmq__error *err)
 {
@@ -310,7 +312,7 @@ static relmq_code read_schema(relmq__handler *base, relmq__db *db, relmq__error 
 static relmq_code check(relmq__handler *base, relmq__db *db, relmq__error *err)
 {
 	const sql_handler *h = (const sql_handler *) base;
-	relmq__error why = {};
+	relmq__error why = {}, broken = {}; /* a broken table does not stop a consumer, so all else is checked too */
 
 	for (const statements *s = h->sets; s < h->sets + h->count; s++) {
 		for (size_t i = 0; i < s->count; i++) {
@@ -321,8 +323,12 @@ static relmq_code check(relmq__handler *base, relmq__db *db, relmq__error *err)
 				code = relmq__sql_statement_check_types(&s->all[i], db, &why);
 			if (code == RELMQ_OK)
 				code = check_statement(db, &s->all[i].text, &why);
-			if (code != RELMQ_OK)
+
+			bool is_broken = code == RELMQ_ECONFIG && why.flags == RELMQ_F_RETRY;
+			if (code != RELMQ_OK && !is_broken)
 				return fail_statement(h, s, i, &why, err);
+			if (is_broken && broken.code == RELMQ_OK)
+				(void) fail_statement(h, s, i, &why, &broken);
 		}
 	}
 
@@ -332,7 +338,12 @@ static relmq_code check(relmq__handler *base, relmq__db *db, relmq__error *err)
 		if (needs->refusal.code != RELMQ_OK)
 			code = fail_statement(h, s, needs->refused_statement, &needs->refusal, err);
 	}
-	return code;
+	if (code != RELMQ_OK || broken.code == RELMQ_OK)
+		return code;
+
+	if (err != NULL)
+		*err = broken;
+	return broken.code;
 }
 
 static void close_sql(relmq__handler *base)

@@ -205,7 +205,8 @@ Test(sql_handler, statements_are_checked_and_nothing_runs, QUICK)
 		relmq_code code = h->ops->check(h, &db, &err);
 		cr_expect_eq(code, checks[i].why != NULL ? RELMQ_ECONFIG : RELMQ_OK, "%s: %s", checks[i].sql, err.text);
 		if (code != RELMQ_OK) {
-			cr_expect_eq(err.flags, RELMQ_F_FATAL);
+			bool is_broken_table = err.native != 0 && err.native != ER_PARSE_ERROR;
+			cr_expect_eq(err.flags, is_broken_table ? RELMQ_F_RETRY : RELMQ_F_FATAL, "%s", err.text);
 			cr_expect_eq(strncmp(err.text, checks[i].why, strlen(checks[i].why)), 0, "%s", err.text);
 		}
 		relmq__handler_close(h);

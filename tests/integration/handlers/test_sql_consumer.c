@@ -29,10 +29,10 @@ ParameterizedTestParameters(sql_consumer, wrong_statement_ends_the_consumer)
 {
 	static wrong all[] = {
 		{ "\"statements\":[\"INSERT INTO effects (id) VALUES (:msg_id)\","
-		  "\"INSERT INTO nowhere VALUES (:type)\"]",
-		    "statement 2: error 1146: " },
-		{ "\"when\":[{\"type\":\"a\",\"statements\":[\"INSERT INTO effects (idd) VALUES (1)\"]}]",
-		    "type \"a\", statement 1: error 1054: " },
+		  "\"INSERT INTO nowhere VALUES (:type)\",\"DO +\"]",
+		    "statement 3: error 1064: " },
+		{ "\"when\":[{\"type\":\"a\",\"statements\":[\"INSERT INTO effects (id) VALUS (1)\"]}]",
+		    "type \"a\", statement 1: error 1064: " },
 		{ "\"statements\":[\"INSERT INTO effects (id) VALUES (:msgid)\"]",
 		    "statement 1: unknown parameter :msgid" },
 		{ "\"statements\":[\"DO 1\",{\"sql\":\"CALL p()\",\"changes\":\"required\"}]",

@@ -264,6 +264,20 @@ class Variables(Defaults):
 
 
 class Servers(Defaults):
+    def test_a_table_that_is_missing_at_the_start_stops_no_other_queue(self):
+        self.assertIn("its messages wait", self.use("INSERT INTO late VALUES (:payload.n)", max_attempts=2))
+        other = {"queue": "other", "handler": {"kind": "sql", "statements": [STORE]}}
+        self.configure(consumer={"queues": [*self.config["consumer"]["queues"], other]})
+        self.call("relmq", "setup")
+        self.write(1)
+        self.sql("INSERT INTO message_outbox (routing_key, payload) VALUES ('other', %s)", self.body(2))
+
+        self.start("relmq", "run", fail="breaker.refusal_ms=1")
+        self.until_sql(EFFECTS, 2)
+        self.until(lambda: "statement-fails" in self.capture("relmq", "status", "--json", status=(0, 3)).stdout)
+        self.sql("CREATE TABLE late (n INT)")
+        self.until_sql("SELECT n FROM late", 1)
+
     def test_the_settings_that_a_session_inherits(self):
         self.keep_session()  # the test's own session inherits nothing
         for name, value in (("sql_safe_updates", 1), ("sql_select_limit", 1), ("max_join_size", 1),
