@@ -1,11 +1,13 @@
 /* consumer/transaction/ended.c - finds out what is left of a transaction that its handler has ended, and tells the
  * operator. The token in message_inbox shows how far the handler got: see done_cursor.h. */
 #include <assert.h>
+#include <string.h>
 
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "consumer/transaction/transaction.h"
 #include "records/message/reason.h"
+#include "records/message/replay.h"
 #include "spans/context.h"
 
 /* --- telling the operator --------------------------------------------------------------------- */
@@ -25,6 +27,16 @@ static void note_end(relmq__transaction *t, const relmq_delivery *d, const char 
 
 void relmq__transaction_name_repeat(relmq__transaction *t, const relmq_delivery *d, const char *what_happened)
 {
+	bool runs_again = t->queue->handler->ops->runs_user_code || relmq__replay_flags_of(d->msg).force;
+	if (!runs_again) {
+		relmq__tally_ended(t->tally, d, false);
+		LOG_ABOUT(d->msg, d->queue,
+		    LOG_ERROR("worker",
+		        "queue %s: message %s is not run again, because the handler %s: check its effect", d->queue,
+		        relmq_delivery_id(d), what_happened));
+		return;
+	}
+
 	relmq__tally_ended(t->tally, d, true);
 	LOG_ABOUT(d->msg, d->queue,
 	    LOG_ERROR("worker", "queue %s: message %s may take effect twice, because the handler %s: check its effect",
@@ -42,9 +54,42 @@ static void name_committed_failures(relmq_delivery **ds, size_t done)
 			        ds[i]->queue, relmq_delivery_id(ds[i]), relmq__reason_logged(ds[i]->reason)));
 }
 
+/* --- a run that may have had an effect -------------------------------------------------------- */
+
+/* After a `sql` handler has ended its transaction, the message's row keeps the token until a later run is DONE. So
+ * whichever process claims the id next parks the message, also after a kill. */
+
+bool relmq__ended_forbids_run(const relmq__transaction *t, const relmq_delivery *d)
+{
+	return t->past.has_token && !t->queue->handler->ops->runs_user_code && !relmq__replay_flags_of(d->msg).force;
+}
+
+void relmq__ended_give_reason(relmq_delivery *d)
+{
+	char failure[sizeof(d->reason)];
+	memcpy(failure, d->reason, sizeof(failure));
+
+	relmq_delivery_reason(d,
+	    "a procedure has ended the transaction, so a part of the effect may be committed; check that, and then"
+	    " `relmq parked replay --force` runs it again%s%s",
+	    failure[0] != '\0' ? ": " : "", failure);
+}
+
+relmq_code relmq__ended_restore_token(relmq__transaction *t, relmq__error *err)
+{
+	relmq__inbox_state state;
+	relmq__inbox_key key = relmq__inbox_key_of(*t->cursor.unmarked);
+	key.txn_token = t->cursor.txn_token;
+
+	relmq_code code = relmq__db_begin(t->db, err);
+	if (code == RELMQ_OK)
+		code = relmq__inbox_claim_one(t->db, &t->sql, key, &state, err);
+	return relmq__db_finish(t->db, code, err);
+}
+
 /* --- the handler has failed ------------------------------------------------------------------- */
 
-void relmq__ended_name_rolled_back(relmq__transaction *t, relmq_delivery **ds, size_t n)
+bool relmq__ended_name_rolled_back(relmq__transaction *t, relmq_delivery **ds, size_t n)
 {
 	relmq__error ignored = {};
 	relmq_delivery **running = t->cursor.unmarked;
@@ -56,12 +101,13 @@ void relmq__ended_name_rolled_back(relmq__transaction *t, relmq_delivery **ds, s
 	relmq_code code = relmq__inbox_find_txn_token(t->db, &t->sql, anywhere ? ds : running, anywhere ? n : 1,
 	    t->cursor.txn_token, &first, &with_token, &ignored);
 	if (code != RELMQ_OK || with_token > 0)
-		return;
+		return false;
 
 	note_end(t, *running, "rolled back");
 	size_t count = relmq__transaction_has_batch_function(t) ? (size_t) (ds + n - running) : 1;
 	for (size_t i = 0; i < count; i++)
 		relmq__transaction_name_repeat(t, running[i], "rolled back, and may have committed afterwards");
+	return true;
 }
 
 relmq_code relmq__ended_keep_committed(
@@ -82,6 +128,13 @@ relmq_code relmq__ended_keep_committed(
 	}
 
 	*done = first;
+	if (!t->queue->handler->ops->runs_user_code) {
+		t->past.has_token = true;
+		first += with_token;
+	}
+	if (first == n)
+		return RELMQ_OK;
+
 	relmq__inbox_drop_token_claims(&t->sql, ds + first, n - first, t->cursor.txn_token);
 	code = relmq__db_run(t->db, &t->sql, NULL, err);
 	if (code != RELMQ_OK || !relmq__once_any_step(ds + first, n - first))

@@ -505,6 +505,13 @@ static relmq_code end_single(relmq__transaction *t, relmq_verdict verdict, bool 
 		verdict = RELMQ_RETRY;
 	}
 
+	/* This run, or the one before a forced replay, may have committed a part of the effect. */
+	bool has_failed = code == RELMQ_OK && verdict != RELMQ_DONE && !must_repeat;
+	if (has_failed && t->past.has_token && !t->queue->handler->ops->runs_user_code) {
+		relmq__ended_give_reason(d);
+		verdict = RELMQ_REJECT;
+	}
+
 	bool becomes_retry = code == RELMQ_EDB && relmq__cause_is_handler(t, d, err);
 	if (is_void && !becomes_retry)
 		becomes_retry = relmq__cause_ends_void_runs(t, d, err);
@@ -529,6 +536,12 @@ static relmq_code run_single(relmq__transaction *t, relmq_delivery *d, relmq__er
 {
 	if (t->past.has_token)
 		relmq__transaction_name_repeat(t, d, "committed and was cut off");
+	if (relmq__ended_forbids_run(t, d)) {
+		d->reason[0] = '\0';
+		relmq__ended_give_reason(d);
+		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
+		return relmq__db_give_up(t->db, RELMQ_OK);
+	}
 	RELMQ_FAIL_POINT("consumer.claimed");
 
 	before_handlers(t, &t->single, 1);

@@ -29,15 +29,16 @@ class Procedures(OldAndNew):
             self.kill(consumer)
         self.sql("INSERT INTO mended () VALUES ()")
 
-    def finish(self):
+    def finish(self, done=len(IDS)):
         self.upgrade()
         self.start(NEW / "relmq-consumer")
-        self.until_sql("SELECT COUNT(*) FROM message_inbox WHERE state = 1", len(IDS))
+        self.until_sql("SELECT COUNT(*) FROM message_inbox WHERE state = 1", done)
 
-    def test_today_repeats_one_message(self):
+    def test_today_parks_one_message_and_repeats_none(self):
         self.kill_after_commit()
-        self.finish()
-        self.assertEqual(self.sql("SELECT id FROM effects ORDER BY id").split(), sorted([*IDS, CUT_OFF]))
+        self.finish(done=len(IDS) - 1)
+        self.until(lambda: "may be committed" in self.call(NEW / "relmq", "parked", "list", "--json"))
+        self.assertEqual(self.sql("SELECT id FROM effects ORDER BY id").split(), IDS)
 
     def test_an_external_handler_gets_what_is_not_done(self):
         self.kill_after_commit()

@@ -121,15 +121,18 @@ def start_with_backlog(it: Installation, handler: configs.Config, ms: int) -> ra
 
 
 def handler_commits(it: Installation, handler: configs.Config) -> None:
-    """A handler commits by itself, and the consumer is killed once. Each worker may repeat one message."""
+    """A handler commits by itself, and the consumer is killed once. Each worker may repeat one message of a C
+    handler, or park one of a procedure."""
     it.await_effects(start_with_backlog(it, handler, 100), at_least=20)
     it.consumers[0].restart(signal.SIGKILL)
-    it.accepted["doubled"] = WORKERS
+    it.accepted["parked" if handler["kind"] == "sql" else "doubled"] = WORKERS
 
 
 def procedure_begins_anew(it: Installation) -> None:
-    """One call of a batch commits and begins anew, and a later one loses its first attempt by a rollback."""
+    """One call of a batch commits and begins anew, and a later one rolls back. Only that one is parked."""
     start_with_backlog(it, configs.call("begins_anew"), 0)
+    it.come_to_rest()
+    it.accepted["parked"] = it.count("written WHERE n MOD 10 = 6")
 
 
 def procedure_changes_session(it: Installation) -> None:

@@ -2,7 +2,7 @@
 
 import json
 
-from tests.rig import gate, quick
+from tests.rig import ENV, gate, quick
 
 from .shop import KINDS, Shop
 
@@ -62,6 +62,58 @@ class Procedures(Defaults):
             self.assertIn("in procedure Credit would cut a value", self.verdict_on(body))
             self.assertIn("would cut a value", self.call("relmq-consumer", status=2))
         self.assertNotIn("would cut", self.verdict_on("INSERT INTO effects VALUES (1) ON DUPLICATE KEY UPDATE n = n"))
+
+
+class HiddenProcedures(Defaults):
+    """relmq's account may call the procedure, but not read it."""
+
+    def credit(self, body, **keys):
+        self.sql("DELETE FROM effects; DELETE FROM message_parked; DROP PROCEDURE IF EXISTS credit;"
+                 f"CREATE PROCEDURE credit (n INT) BEGIN {body}; END")
+        self.assertNotIn("warning", self.use("CALL credit(:payload.n)", tiers=["100ms"], **keys))
+
+    def prepare(self):
+        super().prepare()
+        self.use("DO 0")
+
+    def test_a_failure_after_the_end_of_the_transaction_repeats_nothing(self):
+        fails = "IF n = 3 THEN SIGNAL SQLSTATE '45000'; END IF"
+        for body in (f"START TRANSACTION; INSERT INTO effects VALUES (n); COMMIT; {fails}",
+                     f"IF n = 3 THEN ROLLBACK; END IF; INSERT INTO effects VALUES (n); {fails}",
+                     "INSERT INTO effects VALUES (n); IF n = 3 THEN COMMIT; DELETE FROM missing; END IF"):
+            for batch_max in 1, 10:
+                self.credit(body, batch_max=batch_max, workers=1)
+                self.write(*range(6))
+                process = self.start("relmq", "run")
+                self.until_sql(PARKED, 1)
+                self.until_sql(EFFECTS, "0,1,2,3,4,5")
+                self.stop(process)
+                self.assertIn("may be committed", self.call("relmq", "parked", "list", "--json"))
+
+    def test_a_kill_after_its_commit_parks_the_message_until_a_replay_is_forced(self):
+        self.credit("INSERT INTO effects VALUES (n); COMMIT")
+        self.write(100)
+        self.call("relmq", "run", fail="consumer.handler_ended=kill", status=-9)
+        process = self.start("relmq", "run")
+        self.until_sql(PARKED, 1)
+
+        self.call("relmq", "parked", "replay", "--yes")
+        self.until(lambda: process.log().count("is not run again"), 2)
+        self.until_sql(PARKED + " WHERE replayed_at IS NULL", 1)
+        self.assertEqual(self.sql(EFFECTS), "100")
+
+        self.call("relmq", "parked", "replay", "--yes", "--force")
+        self.until_done(1)
+        self.assertEqual(self.sql(EFFECTS), "100,100")
+
+    def test_the_grant_that_the_manual_names_shows_it(self):
+        self.credit("COMMIT")
+        right = "SELECT ON mysql.proc" if "MariaDB" in self.sql("SELECT VERSION()") else "SHOW_ROUTINE ON *.*"
+        self.sql(f"CREATE USER {self.name} IDENTIFIED BY %s; GRANT ALL ON {self.name}.* TO {self.name};"
+                 f"GRANT {right} TO {self.name}", ENV["RELMQ_MYSQL_PASSWORD"])
+        self.addCleanup(self.sql, f"DROP USER {self.name}")
+        self.assertIn("COMMIT in procedure credit",
+                      self.call("relmq-consumer", config={"mysql": {"user": self.name}}, status=2))
 
 
 class Engines(Defaults):

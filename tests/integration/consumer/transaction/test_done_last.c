@@ -128,7 +128,7 @@ static void run_single(size_t i)
 static int64_t play(kind k, const char *second, const char *fourth)
 {
 	size_t ran = 0;
-	int64_t doubles = 0;
+	int64_t doubles = 0, parked_count = 0;
 	begin_case(k);
 	env_sql(&e, "REPLACE INTO plans VALUES ('m 1', '%s'), ('m 3', '%s')", second, fourth);
 	if (relmq__transaction_batch(&t, ds, COUNT, &ran, &err) != RELMQ_OK || db.mysql == NULL)
@@ -138,12 +138,20 @@ static int64_t play(kind k, const char *second, const char *fourth)
 		if (i >= ran)
 			run_single(i);
 		int64_t n = effects_of(&e, relmq_delivery_id(ds[i]));
+		if (k == CALL && ds[i]->state == RELMQ__DELIVERY_REJECT) {
+			cr_expect(i % 2 == 1 && n <= 1, "%s, %s: message %zu is parked with %d effects", second, fourth,
+			    i, (int) n);
+			parked_count++;
+			continue;
+		}
+
 		cr_expect(relmq__state_is_final(ds[i]->state) && (n == 1 || (n == 2 && named[i])),
 		    "%s, %s: message %zu has %d effects", second, fourth, i, (int) n);
 		cr_expect(k == C_BATCH || i % 2 == 1 || !named[i], "%s, %s: message %zu is named", second, fourth, i);
 		doubles += n - 1;
 	}
-	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_inbox WHERE state = 1 AND lease_owner = ''"), COUNT);
+	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_inbox WHERE state = 1 AND lease_owner = ''"),
+	    COUNT - parked_count);
 	return doubles;
 }
 
@@ -158,13 +166,14 @@ static void play_all_pairs(kind k)
 		    strstr(second, "CF") || strstr(second, "CK") || strstr(fourth, "CF") || strstr(fourth, "CK");
 		/* No savepoint lies between two messages of a C handler. */
 		bool is_unseen = k == C_FUNCTION && strcmp(second, "ECS") == 0;
-		cr_expect_leq(play(k, second, fourth), is_cut_off || is_unseen, "%s, %s", second, fourth);
+		cr_expect_leq(
+		    play(k, second, fourth), k != CALL && (is_cut_off || is_unseen), "%s, %s", second, fourth);
 		effects_in_order(&e);
 	}
-	cr_expect_eq(play(k, "E", "RE"), 1);
+	cr_expect_eq(play(k, "E", "RE"), k != CALL);
 }
 
-Test(done_last, a_procedure_loses_nothing_and_each_double_is_named, GATE)
+Test(done_last, a_procedure_loses_nothing_and_doubles_nothing, GATE)
 {
 	play_all_pairs(CALL);
 }
@@ -180,18 +189,18 @@ Test(done_last, a_commit_behind_a_rollback_is_named, GATE)
 	static const char *const plans[] = { "REF", "RSECF", "RSECSF", "RECS" };
 	for (kind k = CALL; k < KINDS; k++)
 		for (size_t i = 0; i < sizeof(plans) / sizeof(plans[0]); i++)
-			cr_expect_geq(play(k, "E", plans[i]), 1, "%d, %s", k, plans[i]);
+			cr_expect_eq(play(k, "E", plans[i]) > 0, k != CALL, "%d, %s", k, plans[i]);
 	for (kind k = CALL; k < KINDS; k++)
 		cr_expect_geq(play(k, "ECS", "RSECF"), k != CALL, "%d", k);
 }
 
-Test(done_last, a_handler_that_rolls_back_and_goes_on_fails_and_is_named, QUICK)
+Test(done_last, a_handler_that_rolls_back_and_goes_on_is_parked, QUICK)
 {
 	begin_case(CALL);
 	env_sql(&e, "REPLACE INTO plans VALUES ('m 0', 'RSE')");
 	run_single(0);
-	cr_expect_eq(ds[0]->state, RELMQ__DELIVERY_RETRY);
-	cr_expect(named[0] && effects(&e) == 0);
+	cr_expect_eq(ds[0]->state, RELMQ__DELIVERY_REJECT);
+	cr_expect_eq(effects(&e), 0);
 }
 
 Test(done_last, a_batch_function_repeats_its_batch_at_most, GATE)
@@ -270,7 +279,7 @@ Test(done_last, a_procedure_that_commits_leaves_no_claim_of_the_service, GATE)
 	begin_after_call(CALL, "NULL");
 	env_sql(&e, "INSERT INTO plans VALUES ('m 0', 'SEF')");
 	run_single(0);
-	cr_expect_eq(ds[0]->state, RELMQ__DELIVERY_RETRY);
+	cr_expect_eq(ds[0]->state, RELMQ__DELIVERY_REJECT);
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_inbox WHERE state = 1"), 0);
 	env_sql(&e, "%s", SERVICE_CLAIMS("m%200"));
 	ds[0]->state = RELMQ__DELIVERY_QUEUED;

@@ -44,7 +44,8 @@ static void expect_none_lost(proc *p, int parked_count, const char *line)
 	EVENTUALLY(SOON_MS, proc_said(p, line));
 	cr_expect(is_reported());
 	if (parked_count > 0)
-		cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_inbox WHERE msg_id = '" BAD "'"), 0);
+		cr_expect_eq(
+		    env_number(&e, "SELECT COUNT(*) FROM message_inbox WHERE msg_id = '" BAD "' AND state = 1"), 0);
 }
 
 static void set_up_procedure(const char *for_the_bad)
@@ -66,16 +67,14 @@ static proc start_procedure(const char *for_the_bad)
 	return consumer_start(&e, HIDDEN);
 }
 
-Test(transaction_ends, a_kill_after_a_commit_repeats_one_message_and_status_names_it, GATE)
+Test(transaction_ends, a_kill_after_a_commit_parks_one_message, GATE)
 {
 	set_up_procedure("COMMIT");
 	proc p = consumer_start(&e, HIDDEN ",consumer.handler_ended=kill@1");
 	cr_assert_eq(proc_wait(&p, SOON_MS), 128 + 9);
 	p = consumer_start(&e, HIDDEN);
-	EVENTUALLY(SOON_MS, effects_of(&e, BAD) == 2);
-	expect_none_lost(&p, 0, "message " BAD " may take effect twice");
-	cr_expect_eq(effects(&e), MESSAGES + 1);
-	cr_expect(status_says("these may have run twice: " BAD " (") && !status_says("ago), "));
+	expect_none_lost(&p, 1, "message " BAD " is not run again");
+	cr_expect_eq(effects(&e), MESSAGES);
 }
 
 Test(transaction_ends, a_procedure_commits_and_fails, GATE)
@@ -85,11 +84,11 @@ Test(transaction_ends, a_procedure_commits_and_fails, GATE)
 }
 
 /* A missing table costs no attempt otherwise, and the effect would be repeated every few seconds until outage_limit. */
-Test(transaction_ends, a_fault_of_the_database_after_a_commit_costs_an_attempt, GATE)
+Test(transaction_ends, a_fault_of_the_database_after_a_commit_parks_the_message, GATE)
 {
 	proc p = start_procedure("INSERT INTO effects (id) VALUES (m); COMMIT; INSERT INTO missing VALUES (1)");
 	expect_none_lost(&p, 1, "the handler committed and then failed");
-	cr_expect_eq(effects_of(&e, BAD), 2, "doubled more often than max_attempts allows");
+	cr_expect_eq(effects_of(&e, BAD), 1);
 }
 
 Test(transaction_ends, a_procedure_fails_in_a_transaction_of_its_own, GATE)
@@ -134,4 +133,5 @@ Test(transaction_ends, a_plugin_fails_in_ddl, GATE)
 	proc p = consumer_start(&e, NULL);
 	expect_none_lost(&p, 1, "the handler committed and then failed");
 	cr_expect_eq(effects_of(&e, BAD), 2, "doubled more often than max_attempts allows");
+	cr_expect(status_says("these may have run twice: " BAD " ("));
 }
