@@ -20,6 +20,7 @@ static const struct {
 	    "o.next_retry_at = IF(" IS_SCHEDULED " OR " RELMQ__IS_TAKEN ", o.next_retry_at, NULL),"
 	    " o.retry_count = 0, o.updated_at = NOW(6),"
 	    " o.status = IF(" IS_SCHEDULED ", " RELMQ__SQL_SCHEDULED ", " RELMQ__SQL_PENDING ")" },
+	[RELMQ__EDIT_YIELD] = { 1 << RELMQ__FAILED, "o.status = " RELMQ__SQL_PENDING ", o.next_retry_at = NULL" },
 	[RELMQ__EDIT_SKIP] = { 1 << RELMQ__PENDING | 1 << RELMQ__FAILED,
 	    "o.status = " RELMQ__SQL_ABANDONED ", o.next_retry_at = NULL,"
 	    " o.last_error = LEFT(CONCAT('skipped by a person; ', COALESCE(o.last_error, '')), 1024)" },

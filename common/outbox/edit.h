@@ -19,6 +19,7 @@ typedef enum relmq__edit_kind {
 	/* Changes the destination of unsent rows, and makes FAILED and ABANDONED rows PENDING. A relay notices that by
 	 * itself (publisher/scan/scan.c), and does not record a refusal by the old destination. */
 	RELMQ__EDIT_REDIRECT,
+	RELMQ__EDIT_YIELD,   /* makes a FAILED row PENDING, so that an earlier row of its key goes first */
 	RELMQ__EDIT_SKIP,    /* abandons a PENDING or FAILED row; its key continues when no attempt is in flight */
 	RELMQ__EDIT_RESEND,  /* makes a SENT row PENDING */
 	RELMQ__EDIT_WITHDRAW /* deletes an unsent row */

@@ -47,7 +47,7 @@ class SetAside(OldAndNew):
         self.subscribe(NEW, "paid", "viewed")
         self.start(NEW / "relmq-consumer")
         self.until_sql("SELECT COUNT(*) FROM relmq_binding", 2)
-        self.call(NEW / "relmq", "outbox", "retry", "--all", "--status", "abandoned", "--yes")
+        self.call(NEW / "relmq", "outbox", "retry", "--all", "--status", "abandoned", "--yes", "--out-of-order")
         self.start(NEW / "relmq-publisher")
         self.until_sql("SELECT COUNT(*) FROM message_outbox", 0)
         self.until_sql(EFFECTS, "\n".join(effects_of("paid") + effects_of("viewed")))

@@ -68,7 +68,7 @@ class Stored(OldAndNew):
         else:
             self.sql("UPDATE message_parked SET replay_at = NOW(6)")
         self.sql("UPDATE message_outbox SET routing_key = 'work' WHERE routing_key = 'nowhere'")
-        self.call(NEW / "relmq", "outbox", "retry", "failed", "abandoned")
+        self.call(NEW / "relmq", "outbox", "retry", "failed", "abandoned", "--out-of-order")
         running = [*self.daemons(NEW), self.start("relmq", "parked", "watch")]
         ids = sorted("in-table exported dropped parked done head follower in-tier begun in-queue failed abandoned"
                      " pending scheduled".split())

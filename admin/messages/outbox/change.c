@@ -118,7 +118,22 @@ static relmq_code record_rows(relmq__record *r, const relmq__buf *ids, relmq__er
 	return RELMQ_OK;
 }
 
-static relmq_code edit_rows(relmq__record *r, const relmq__buf *ids, relmq__error *err)
+/* The later FAILED rows yield in the same transaction, or a relay would send one of them first. */
+static relmq_code edit_and_yield(relmq__db *db, relmq__outbox_edit edit, const relmq__buf *ids, const relmq__buf *later,
+    uint64_t *changed, relmq__error *err)
+{
+	if (later->len == 0 && !later->failed)
+		return relmq__outbox_edit_rows(db, edit, ids, changed, err);
+
+	relmq_code code = relmq__db_begin(db, err);
+	if (code == RELMQ_OK)
+		code = relmq__outbox_edit_rows(db, edit, ids, changed, err);
+	if (code == RELMQ_OK)
+		code = relmq__outbox_edit_rows(db, (relmq__outbox_edit){ .kind = RELMQ__EDIT_YIELD }, later, NULL, err);
+	return relmq__db_finish(db, code, err);
+}
+
+static relmq_code edit_rows(relmq__record *r, const relmq__buf *ids, const relmq__buf *later, relmq__error *err)
 {
 	const relmq__action *a = r->action;
 	relmq__outbox_edit edit = { .kind = verbs[a->kind].edit };
@@ -129,7 +144,7 @@ static relmq_code edit_rows(relmq__record *r, const relmq__buf *ids, relmq__erro
 		edit = (relmq__outbox_edit){ edit.kind, a->to_exchange, a->to_routing_key };
 
 	do
-		code = relmq__outbox_edit_rows(r->db, edit, ids, &changed, err);
+		code = edit_and_yield(r->db, edit, ids, later, &changed, err);
 	while (
 	    relmq__db_again(r->db, code, &tries, TRIES) && err->native == ER_LOCK_DEADLOCK); /* not after a lock wait */
 
@@ -138,19 +153,36 @@ static relmq_code edit_rows(relmq__record *r, const relmq__buf *ids, relmq__erro
 	return code;
 }
 
-relmq_code relmq__outbox_change(relmq__record *r, const uint64_t *ids, size_t count, relmq__error *err)
+relmq_code relmq__outbox_change(relmq__record *r, relmq__order_judge *judge, const uint64_t *ids, size_t count,
+    uint64_t stayed[RELMQ__ROW_ORDERS], relmq__error *err)
 {
-	relmq__buf list = { 0 };
-
-	for (size_t i = 0; i < count; i++)
-		relmq__list_number(&list, ids[i]);
-
 	relmq_code code = relmq__record_check(r, err);
 	if (code == RELMQ_OK)
+		code = relmq__order_judge_rows(judge, ids, count, err);
+	if (code != RELMQ_OK)
+		return code;
+
+	relmq__buf list = { 0 }, later = { 0 };
+	size_t listed = 0;
+	for (size_t i = 0; i < count; i++) {
+		const relmq__judged_row *row = relmq__order_find(judge, ids[i]);
+		if (row != NULL && row->order != RELMQ__ROW_IN_ORDER) {
+			stayed[row->order]++;
+			continue;
+		}
+
+		relmq__list_number(&list, ids[i]);
+		listed++;
+		if (row != NULL && row->failed_id != 0)
+			relmq__list_number(&later, row->failed_id);
+	}
+
+	if (listed > 0)
 		code = record_rows(r, &list, err);
-	if (code == RELMQ_OK)
-		code = edit_rows(r, &list, err);
+	if (listed > 0 && code == RELMQ_OK)
+		code = edit_rows(r, &list, &later, err);
 
 	relmq__buf_free(&list);
+	relmq__buf_free(&later);
 	return code;
 }

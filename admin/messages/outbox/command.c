@@ -95,6 +95,7 @@ static int read_request(relmq__outbox_request *r, const relmq__args *a)
 		.payload = relmq__args_has(a, "--payload"),
 		.all = relmq__args_has(a, "--all"),
 		.yes = relmq__args_has(a, "--yes"),
+		.out_of_order = relmq__args_has(a, "--out-of-order"),
 	};
 
 	/* --status and --msg-id may be repeated */

@@ -3,6 +3,7 @@
 #ifndef RELMQ_ADMIN_MESSAGES_OUTBOX_OUTBOX_H
 #define RELMQ_ADMIN_MESSAGES_OUTBOX_OUTBOX_H
 
+#include "admin/messages/outbox/order.h"
 #include "outbox/edit.h"
 #include "program/action.h"
 #include "records/routes/bindings.h"
@@ -31,7 +32,7 @@ typedef struct relmq__outbox_request {
 	relmq__outbox_filter filter;                         /* filter.states is 0 without --status */
 	int64_t limit;                                       /* 0: no --limit */
 	const char *to_queue, *to_exchange, *to_routing_key; /* NULL: the option is not given */
-	bool json, payload, all, yes;
+	bool json, payload, all, yes, out_of_order;
 	const relmq__settings *settings;
 	relmq__outbox_ref refs[RELMQ__OUTBOX_IDS_MAX];
 	int ref_count;
@@ -75,7 +76,6 @@ enum {
 	RELMQ__CHANGE_ROUTING_KEY,
 	RELMQ__CHANGE_OF_SAGA /* "1": a saga's command, undo, reply or time-out; may be NULL */
 };
-enum { RELMQ__CHANGE_ROWS = 500 };
 
 typedef struct relmq__outbox_effect {
 	bool changes;
@@ -96,7 +96,8 @@ const char *relmq__outbox_drop_warning(
 [[nodiscard]] relmq_code relmq__outbox_each_to_change(relmq__db *db, relmq__action_kind kind,
     relmq__outbox_filter filter, relmq__outbox_row_fn fn, void *arg, relmq__error *err);
 /** Records and then changes those of the rows whose state allows the record's action. Counts them in r->done. `count`
- *  is at most RELMQ__CHANGE_ROWS. */
-[[nodiscard]] relmq_code relmq__outbox_change(relmq__record *r, const uint64_t *ids, size_t count, relmq__error *err);
+ *  is at most RELMQ__CHANGE_ROWS. Leaves the rows that `judge` finds out of order, and counts them in `stayed`. */
+[[nodiscard]] relmq_code relmq__outbox_change(relmq__record *r, relmq__order_judge *judge, const uint64_t *ids,
+    size_t count, uint64_t stayed[RELMQ__ROW_ORDERS], relmq__error *err);
 
 #endif

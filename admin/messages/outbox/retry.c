@@ -18,6 +18,8 @@ typedef struct job {
 	uint64_t chunk[RELMQ__CHANGE_ROWS], found;
 	size_t chunk_count;
 	relmq__bindings bindings; /* read only for a redirection */
+	relmq__order_judge judge;
+	uint64_t stayed[RELMQ__ROW_ORDERS]; /* the abandoned rows that are left, by cause */
 	bool warned;
 	relmq__error err; /* the first failure of a walk; RELMQ_OK: none */
 } job;
@@ -27,7 +29,7 @@ typedef struct job {
 static void flush(job *j)
 {
 	if (j->err.code == RELMQ_OK && j->chunk_count > 0)
-		j->err.code = relmq__outbox_change(j->record, j->chunk, j->chunk_count, &j->err);
+		j->err.code = relmq__outbox_change(j->record, &j->judge, j->chunk, j->chunk_count, j->stayed, &j->err);
 	j->chunk_count = 0;
 }
 
@@ -76,10 +78,20 @@ static void warn_once(job *j, MYSQL_ROW row)
 static bool take_row(void *arg, MYSQL_ROW row, const unsigned long *lengths)
 {
 	job *j = arg;
+	uint64_t id = strtoull(row[RELMQ__CHANGE_ID], NULL, 10);
+
+	relmq__row_order order;
+	j->err.code = relmq__order_of(&j->judge, id, row[RELMQ__CHANGE_STATUS], &order, &j->err);
+	if (j->err.code != RELMQ_OK)
+		return false;
+	if (order != RELMQ__ROW_IN_ORDER) {
+		j->stayed[order]++;
+		return true;
+	}
 
 	warn_once(j, row);
 	if (j->request->yes)
-		j->chunk[j->chunk_count++] = strtoull(row[RELMQ__CHANGE_ID], NULL, 10);
+		j->chunk[j->chunk_count++] = id;
 	else if (j->found < SAY_ROWS)
 		say_row(j, row, lengths);
 	else if (j->found == SAY_ROWS)
@@ -123,6 +135,20 @@ static void say_redirected(const job *j)
 	if (yes && j->err.code == RELMQ_OK && changed < j->found)
 		(void) printf("; %" PRIu64 " more had been sent meanwhile", j->found - changed);
 	(void) printf("\n");
+}
+
+/* Returns the exit status. */
+static int say_stayed(const job *j)
+{
+	int status = RELMQ__EXIT_OK;
+	(void) fflush(stdout);
+
+	for (relmq__row_order order = RELMQ__ROW_OVERTAKEN; order < RELMQ__ROW_ORDERS; order++)
+		if (j->stayed[order] > 0)
+			status =
+			    relmq__program_fail("%" PRIu64 " row(s) stay abandoned: %s; --out-of-order retries them",
+			        j->stayed[order], relmq__order_text(order));
+	return status;
 }
 
 /* --- named rows --------------------------------------------------------------------------- */
@@ -174,9 +200,17 @@ static int change_row(job *j, uint64_t id)
 			return err.code == RELMQ_OK ? RELMQ__EXIT_FAILED
 			                            : relmq__program_fail("outbox %s: %s", j->verb, err.text);
 
-		if (relmq__outbox_change(j->record, &id, 1, &err) != RELMQ_OK)
+		uint64_t stayed[RELMQ__ROW_ORDERS] = { 0 };
+		if (relmq__outbox_change(j->record, &j->judge, &id, 1, stayed, &err) != RELMQ_OK)
 			return relmq__program_fail(
 			    "outbox %s: row %" PRIu64 " was not changed: %s", j->verb, id, err.text);
+
+		for (relmq__row_order order = RELMQ__ROW_OVERTAKEN; order < RELMQ__ROW_ORDERS; order++)
+			if (stayed[order] > 0)
+				return relmq__program_fail("row %" PRIu64
+				                           " stays abandoned: %s; --out-of-order retries it",
+				    id, relmq__order_text(order));
+
 		if (j->record->done > before) {
 			(void) printf("row %" PRIu64 ": %s\n", id, text);
 			return RELMQ__EXIT_OK;
@@ -258,6 +292,7 @@ int relmq__outbox_retry(relmq__db *db, const relmq__outbox_request *r)
 	bool redirects = j.kind == RELMQ__ACT_REDIRECT;
 	relmq__error err = {};
 
+	j.judge = (relmq__order_judge){ db, r->settings, j.kind, .out_of_order = r->out_of_order };
 	c->record.db = db;
 	c->action.to_exchange = r->to_queue != NULL ? "" : r->to_exchange;
 	c->action.to_routing_key = r->to_queue != NULL ? r->to_queue : r->to_routing_key;
@@ -280,6 +315,7 @@ int relmq__outbox_retry(relmq__db *db, const relmq__outbox_request *r)
 		say_redirected(&j);
 	else if (sums && r->all)
 		say_changed(&j);
+	status |= say_stayed(&j);
 
 	if (j.err.code != RELMQ_OK)
 		status = relmq__program_fail("outbox %s: %s; run the command again", j.verb, j.err.text);

@@ -30,6 +30,10 @@ typedef struct target_search {
 	const relmq__action *action;
 	relmq__bindings bindings; /* read only for a redirection */
 	bool there_already;       /* a row already has the redirection's new destination */
+	relmq__order_judge *judge;
+	uint64_t stayed; /* abandoned rows that are left out, the last one for the cause `order` */
+	relmq__row_order order;
+	relmq__error failure;
 } target_search;
 
 static bool offer_row(void *arg, MYSQL_ROW row, const unsigned long *lengths)
@@ -49,10 +53,19 @@ static bool offer_row(void *arg, MYSQL_ROW row, const unsigned long *lengths)
 	    (a->to_exchange == NULL || strcmp(a->to_exchange, row[RELMQ__CHANGE_EXCHANGE]) == 0) &&
 	    (a->to_routing_key == NULL || strcmp(a->to_routing_key, row[RELMQ__CHANGE_ROUTING_KEY]) == 0);
 	c->there_already = c->there_already || stays;
-	if (effect.changes && !stays)
-		(void) relmq__selection_offer(c->selection,
-		    (relmq__chosen){ .handle = strtoull(row[RELMQ__CHANGE_ID], NULL, 10) }, row[RELMQ__CHANGE_MSG_ID],
-		    line);
+
+	uint64_t id = strtoull(row[RELMQ__CHANGE_ID], NULL, 10);
+	relmq__row_order order;
+	if (relmq__order_of(c->judge, id, row[RELMQ__CHANGE_STATUS], &order, &c->failure) != RELMQ_OK)
+		return false;
+
+	if (order != RELMQ__ROW_IN_ORDER) {
+		c->stayed++;
+		c->order = order;
+	} else if (effect.changes && !stays) {
+		(void) relmq__selection_offer(
+		    c->selection, (relmq__chosen){ .handle = id }, row[RELMQ__CHANGE_MSG_ID], line);
+	}
 
 	const char *warning = relmq__outbox_drop_warning(c->settings, &c->bindings, a, row);
 	if (warning != NULL)
@@ -103,11 +116,20 @@ static const char *mistake_in(const relmq__action *a)
 	return too_long ? "an exchange or a routing key has at most 255 bytes" : NULL;
 }
 
+/* The page has no way to overrule the order. */
+static relmq_code tell_of_order(uint64_t stayed, relmq__row_order order, relmq__error *err)
+{
+	return relmq__fail(err, RELMQ_EINVAL, 0,
+	    "%llu row(s) stay abandoned: %s; relmq outbox retry with --out-of-order retries them",
+	    (unsigned long long) stayed, relmq__order_text(order));
+}
+
 relmq_code relmq__choose_rows(
     relmq__catalog *catalog, relmq__db *db, const relmq__action *a, relmq__selection *selection, relmq__error *err)
 {
 	const relmq__outbox_filter filter = { .exchange = a->exchange, .routing_key = a->routing_key };
-	target_search c = { selection, db, relmq__catalog_settings(catalog), .action = a };
+	relmq__order_judge judge = { db, relmq__catalog_settings(catalog), .kind = a->kind };
+	target_search c = { selection, db, judge.settings, .action = a, .judge = &judge };
 	if (mistake_in(a) != NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "%s", mistake_in(a));
 
@@ -117,6 +139,18 @@ relmq_code relmq__choose_rows(
 		code = a->item_count > 0 ? offer_named(db, a, &c, err)
 		                         : relmq__outbox_each_to_change(db, a->kind, filter, offer_row, &c, err);
 	relmq__bindings_free(&c.bindings);
+
+	if (code == RELMQ_OK && c.failure.code != RELMQ_OK) {
+		*err = c.failure;
+		return err->code;
+	}
+	if (code == RELMQ_OK && c.stayed > 0) {
+		relmq_code refusal = tell_of_order(c.stayed, c.order, err);
+		if (selection->found.count == 0)
+			return refusal;
+		warn(selection, err->text);
+		err->code = RELMQ_OK;
+	}
 
 	if (code == RELMQ_OK && c.there_already && selection->found.count == 0)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "the rows have that destination already: name another one");
@@ -128,7 +162,10 @@ relmq_code relmq__choose_rows(
 relmq_code relmq__act_on_rows(relmq__catalog *c, relmq__record *r, const relmq__selection *selection, relmq__error *err)
 {
 	const relmq__chosen *rows = (const void *) selection->chosen.data;
+	relmq__order_judge judge = { r->db, relmq__catalog_settings(c), .kind = r->action->kind };
+	uint64_t stayed[RELMQ__ROW_ORDERS] = { 0 };
 	relmq_code code = RELMQ_OK;
+
 	for (size_t at = 0; at < selection->found.count && code == RELMQ_OK && !relmq__catalog_is_stopped(c);) {
 		uint64_t ids[RELMQ__CHANGE_ROWS];
 		size_t n = 0;
@@ -136,8 +173,12 @@ relmq_code relmq__act_on_rows(relmq__catalog *c, relmq__record *r, const relmq__
 		while (n < RELMQ__CHANGE_ROWS && at < selection->found.count)
 			ids[n++] = rows[at++].handle;
 
-		code = relmq__outbox_change(r, ids, n, err);
+		code = relmq__outbox_change(r, &judge, ids, n, stayed, err);
 	}
+
+	for (relmq__row_order order = RELMQ__ROW_OVERTAKEN; code == RELMQ_OK && order < RELMQ__ROW_ORDERS; order++)
+		if (stayed[order] > 0)
+			code = tell_of_order(stayed[order], order, err);
 	return code;
 }
 

@@ -93,7 +93,9 @@ class WithRabbitMQ(Case):
         self.assertEqual(line, {"exchange": "shop", "routing_key": "order.viewed", "then": "drop"})
         self.configure(publisher={"unroutable": {"events": [line]}})
         self.start("relmq-publisher")
-        self.call(*shlex.split(self.problems()["rows-abandoned"].split("`")[-2]), "--yes")
+        retry = shlex.split(self.problems()["rows-abandoned"].split("`")[-2])
+        self.call(*retry, "--yes", status=1)  # the payments have passed the views
+        self.call(*retry, "--yes", "--out-of-order")
         self.until_sql(STATES, "")
         self.assertEqual(self.number(PAID), CUSTOMERS, "a view was handled as a payment")
 

@@ -43,7 +43,7 @@ class Outbox(Shop):
         self.consume(queue(ORDERS), queue(MAIL))
         self.install()
         self.restart()
-        self.operate("relmq outbox retry --all --status abandoned --yes")
+        self.operate("relmq outbox retry --all --status abandoned --yes", added_today="--out-of-order")
         self.expect_effects({ORDERS: "behind 1-5", MAIL: "refused 1"})
 
     @procedure

@@ -262,7 +262,7 @@ Test(outbox_admin, an_abandoned_row_that_is_retried_takes_its_turn)
 	}
 	relay_held_at("publisher.confirmed");
 	EVENTUALLY(SOON_MS, env_ready(&e, e.queue) == 1);
-	expect_said("abandoned -> pending", OK, "retry m-000000");
+	expect_said("abandoned -> pending", OK, "retry m-000000 --out-of-order");
 	hold_end(&held);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
 	cr_expect_eq(proc_stop(&relay, SOON_MS), 0);
@@ -287,7 +287,8 @@ Test(outbox_admin, a_key_goes_on_when_its_failed_row_is_skipped)
 	cr_expect_eq(state("m-000001"), 0);
 	outbox(OK, "%s", "skip m-000000");
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 1);
-	outbox(OK, "%s", "retry m-000000");
+	outbox(NOT_DONE, "%s", "retry m-000000");
+	outbox(OK, "%s", "retry m-000000 --out-of-order");
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
 	cr_expect_eq(proc_stop(&relay, SOON_MS), 0);
 	queue_take(&e, e.queue, &got);
@@ -325,7 +326,7 @@ Test(outbox_admin, a_busy_person_loses_nothing, .timeout = 180)
 			cr_expect(status == OK || status == NOT_DONE, "exit status %d", status);
 		}
 		if (turn % 5 == 4)
-			outbox(OK, "%s", "retry --all --yes");
+			outbox(OK, "%s", "retry --all --yes --out-of-order");
 		queue_sip(&e, e.queue, &got);
 	}
 	cr_expect_eq(proc_stop(&relay, SOON_MS), 0);

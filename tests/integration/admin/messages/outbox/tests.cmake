@@ -1,3 +1,4 @@
 relmq_integration_test(outbox_admin outbox/testadmin)
 relmq_integration_test(outbox_list outbox/testadmin)
 relmq_integration_test(outbox_redirect outbox/testadmin)
+relmq_python_test(integration.outbox_order test_order SERVERS)
