@@ -41,6 +41,7 @@ static const relmq__option outbox_retry_options[] = {
 	{ "--to-exchange", "X", .help = "redirect unsent rows to this exchange", .max = RELMQ__NAME_ARG_MAX },
 	{ "--to-routing-key", "R", .help = "redirect unsent rows to this routing key", .min = 1,
 	    .max = RELMQ__NAME_ARG_MAX },
+	{ "--out-of-order", .help = "also retry abandoned rows that a later one of their key may have overtaken" },
 	{ "--yes", .help = "change the rows; without it, --all and a redirection are dry runs" },
 	RELMQ__WHY_OPTION,
 	{ 0 },
