@@ -15,6 +15,7 @@ ONCE = "each message takes effect once, or was given up on purpose"
 GIVEN_UP = "nothing takes effect that was given up, or never subscribed to"
 NAMED = "no loss stays unnamed"
 ONCE_PER = "with once_per a request takes effect once, and only its repeats are dropped"
+CONFLICT = "a message with the id or the request of another one, and another payload, is parked until it is forced"
 ORDER = "with on_park a key keeps its order, and waits while its message is parked"
 OVERTAKEN = "a replay does not undo a later message of its key, unless a person says so"
 RUNS = "each command runs as it stands"
@@ -50,6 +51,8 @@ class Message(NamedTuple):
     target: str  # a queue, or the routing key of an event
     key: str
     expires: bool = False
+    amount: str = ""  # what `compare` names. The repeats of a message have its amount.
+    reuses: str = ""  # the batch under whose ids it is sent. The model knows a message by the id in its payload.
 
 
 class Entry(NamedTuple):
@@ -89,7 +92,11 @@ class Model:
         self.bound: dict[str, frozenset[str]] = {}  # the events of each name that exists
         self.messages: dict[str, Message] = {}
         self.requests: dict[str, str] = {}  # for each id; a request is named after its first message
-        self.holders: dict[tuple[str, str], str] = {}  # for a queue and a request: the id that ran under once_per
+        # For a queue and a request: the id that ran under once_per, for each amount.
+        self.holders: dict[tuple[str, str], dict[str, str]] = {}
+        self.forced: set[Pair] = set()
+        self.conflicts = 0  # that have taken effect
+        self.erased_keys: set[str] = set()  # relmq no longer knows the payloads of their finished messages
         self.fates: dict[Pair, Fate] = {}
         self.effects: collections.Counter[Pair] = collections.Counter()
         self.for_plain: collections.Counter[Pair] = collections.Counter()  # without an inbox, each writing counts
@@ -180,12 +187,16 @@ class Model:
         for pair in self.pairs(*OPEN, queue=queue):
             if writer in ("", self.messages[pair[1]].writer):
                 self.blows.setdefault(pair, blow)
+            if self.messages[pair[1]].reuses:  # the audit and `relmq resend` go by the id, which is done
+                self.optional.add(pair)
 
-    def replay(self, queue: str, out_of_order: bool = False) -> None:
+    def replay(self, queue: str, out_of_order: bool = False, force: bool = False) -> None:
         replayed = self.pairs(Fate.PARKED, queue=queue)
         self.fates |= dict.fromkeys(replayed, Fate.OWED)
         if out_of_order:
             self.overtaken.difference_update(replayed)
+        if force:
+            self.forced.update(replayed)
 
     def park_by_hand(self) -> None:
         """The command may have taken messages from behind the first of their key."""
@@ -209,6 +220,7 @@ class Model:
 
     def erase(self, key: str) -> None:
         """A message in a work queue is still handled, but cannot be sent again. Nor can one that is lost."""
+        self.erased_keys.add(key)
         for pair in self.pairs(*OPEN):
             if self.messages[pair[1]].key != key:
                 continue
@@ -236,6 +248,13 @@ class Model:
             raise Broken(GIVEN_UP, f"a message took effect that {fate.value}", [pair])
         if target in EVENTS and target not in self.entries[queue].handles:
             raise Broken(GIVEN_UP, "an event took effect in a release that does not know it", [pair])
+        if self.messages[id_].reuses:
+            self._expect_forced(pair, "the id of a finished one")
+
+    def _expect_forced(self, pair: Pair, shared: str) -> None:
+        if pair not in self.forced:
+            raise Broken(CONFLICT, f"a message with {shared} took effect unforced", [pair])
+        self.conflicts += 1
 
     def _has_once_per(self, queue: str) -> bool:
         return queue in self.entries and self.entries[queue].once_per
@@ -246,19 +265,26 @@ class Model:
         if not self._has_once_per(queue):
             return
 
-        holder = self.holders.setdefault((queue, self.requests[id_]), id_)
+        holders = self.holders.setdefault((queue, self.requests[id_]), {})
+        holder = holders.setdefault(self.messages[id_].amount, id_)
         if holder != id_:
             raise Broken(ONCE_PER, "a request took effect under two ids", [pair, (queue, holder)])
+        if len(holders) > 1:
+            self._expect_forced(pair, "another amount for a finished request")
 
     def _expect_repeat(self, pair: Pair, duplicate_of: str) -> None:
         queue, id_ = pair
-        holder = self.holders.get((queue, self.requests[id_]))
+        holders = self.holders.get((queue, self.requests[id_]), {})
         if not self._has_once_per(queue):
             raise Broken(ONCE_PER, "a queue without once_per dropped a repeat", [pair])
-        if holder is None:
+        if not holders:
             raise Broken(ONCE_PER, "a message was dropped as a repeat, but its request has no effect", [pair])
-        if holder == id_ or holder != duplicate_of:
+        if duplicate_of == id_ or duplicate_of not in holders.values():
             raise Broken(ONCE_PER, "duplicate_of does not name the message that took effect in its place", [pair])
+
+        holder = self.messages[duplicate_of]
+        if holder.amount != self.messages[id_].amount and holder.key not in self.erased_keys:
+            raise Broken(CONFLICT, "a message was dropped as the repeat of one with another amount", [pair])
 
     def _of_same_key(self, pair: Pair, others: Iterable[Pair]) -> list[Pair]:
         key = self.messages[pair[1]].key

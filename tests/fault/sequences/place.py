@@ -18,11 +18,13 @@ from sequences.model import PLAIN_EVENTS, Pair, Sight, queue_of
 from sequences.service import EXCHANGE, Service, expect
 from sequences.steps import OWNERS, PLAIN, SERVICES
 
+# The id by which the model knows a row's message. A conflict has another message's msg_id, or a new one.
+ID = "COALESCE(JSON_UNQUOTE(JSON_EXTRACT(NULLIF(CONVERT(payload USING utf8mb4), ''), '$.id')), msg_id)"
 # The queues with a key that is due or running. Behind a first row that waits for its retry, the whole key waits.
 DUE_LISTS = """SELECT DISTINCT consumer FROM message_deferred WHERE (attempts = 0 OR starts > 0
     OR next_attempt_at IS NULL OR next_attempt_at < NOW(6) + INTERVAL 1 MINUTE)
     AND position IN (SELECT MIN(position) FROM message_deferred GROUP BY consumer, business_key)"""
-FAILED_LISTS = """SELECT consumer, msg_id FROM message_deferred WHERE (consumer, business_key) IN
+FAILED_LISTS = f"""SELECT consumer, {ID} FROM message_deferred WHERE (consumer, business_key) IN
     (SELECT consumer, business_key FROM message_deferred WHERE attempts > 0)"""
 EFFECTS = "SELECT queue, message FROM effects WHERE message NOT LIKE 'marker-%' ORDER BY id"
 FIRST_FAILED = """SELECT msg_id FROM message_deferred WHERE consumer = %s AND attempts > 0
@@ -175,12 +177,12 @@ class Place:
         for service in self.services.values():
             inboxes = {queue_of(name) for name in consumed}
             sight.waiting.update((queue_of(name), id_) for name, id_ in service.ask(
-                "SELECT routing_key, msg_id FROM message_outbox WHERE status <> 1 AND exchange = ''")
-                + service.ask(FAILED_LISTS if not self.has_broker else "SELECT consumer, msg_id FROM message_deferred"))
+                f"SELECT routing_key, {ID} FROM message_outbox WHERE status <> 1 AND exchange = ''")
+                + service.ask(FAILED_LISTS if not self.has_broker else f"SELECT consumer, {ID} FROM message_deferred"))
             if not self.has_broker:
                 sight.backlogs.update(queue_of(inbox) for (inbox,) in service.ask(DUE_LISTS) if inbox not in inboxes)
             sight.parked.update((queue_of(name), id_) for name, id_ in service.ask(
-                "SELECT queue, msg_id FROM message_parked WHERE replayed_at IS NULL"))
+                f"SELECT queue, {ID} FROM message_parked WHERE replayed_at IS NULL"))
         for name in names if self.has_broker else ():
             if name not in consumed and self.count(name):
                 sight.backlogs.add(queue_of(name))

@@ -146,8 +146,10 @@ class Play:
         self._await_coverage(writer)
         to = f"'{EXCHANGE * is_event}', '{entries[target].name if target in entries else target}', '{message.key}'"
         expiration = "JSON_OBJECT('expiration', 1)" if message.expires else "NULL"
-        rows = ", ".join(f"('{id_}', {to}, JSON_OBJECT('id', '{id_}', 'request', '{request}'), {expiration})"
-                         for id_, request in requests.items())
+        sent_as = self.batches[message.reuses] if message.reuses else requests
+        rows = ", ".join(f"('{msg_id}', {to}, JSON_OBJECT('id', '{id_}', 'request', '{request}',"
+                         f" 'amount', '{message.amount}'), {expiration})"
+                         for (id_, request), msg_id in zip(requests.items(), sent_as))
         writer.change("INSERT INTO message_outbox (msg_id, exchange, routing_key, business_key, payload, properties)"
                       f" VALUES {rows}")
         self.batches[batch] = requests
@@ -168,16 +170,33 @@ class Play:
 
     def again(self, batch: str) -> bool:
         message = self._message_of(batch)
-        return bool(message and not message.expires and self._insert(batch, self.batches[batch], message))
+        if message is None or message.expires or (message.reuses and message.key in self.model.erased_keys):
+            return False
+        return self._insert(batch, self.batches[batch], message)
 
-    def repeat(self, batch: str, earlier: str, key: str) -> bool:
+    def repeat(self, batch: str, earlier: str, key: str, differs: bool = False) -> bool:
         """The repeat of a message that expires does not expire."""
         message = self._message_of(earlier)
-        if message is None or batch in self.batches:
+        if message is None or message.reuses or batch in self.batches:
             return False
 
         requests = {batch + letter: request for letter, request in zip("abc", self.batches[earlier].values())}
-        return self._insert(batch, requests, message._replace(key=key, expires=False))
+        amount = batch if differs else message.amount
+        return self._insert(batch, requests, message._replace(key=key, expires=False, amount=amount))
+
+    def differ(self, batch: str, earlier: str, key: str) -> bool:
+        return self.repeat(batch, earlier, key, differs=True)
+
+    def reuse(self, batch: str, earlier: str) -> bool:
+        """The earlier batch has gone to one queue, and has taken effect there."""
+        message = self._message_of(earlier)
+        if message is None or message.reuses or message.key in self.model.erased_keys or batch in self.batches:
+            return False
+        if any(self.model.fates.get((message.target, id_)) != Fate.DONE for id_ in self.batches[earlier]):
+            return False
+
+        ids = [batch + letter for letter in "abc"[:len(self.batches[earlier])]]
+        return self._insert(batch, dict(zip(ids, ids)), message._replace(expires=False, reuses=earlier))
 
     def break_(self, queue: str, how: str) -> None:
         self.place.owner(queue).change(f"REPLACE INTO broken VALUES ('{queue}', '{how}')")
@@ -308,17 +327,24 @@ class Play:
             self.model.replay(queue, out_of_order=True)
         return is_done
 
+    def replay_forced(self, queue: str) -> bool:
+        if is_done := self._operate(queue, self.model.last.parked, "parked replay --force --out-of-order --yes"):
+            self.model.replay(queue, out_of_order=True, force=True)
+        return is_done
+
     def drop(self, queue: str) -> bool:
         if queue not in self.model.entries or not any(pair[0] == queue for pair in self.model.last.parked):
             return False
         owner, chosen = self.place.owner(queue), f"--queue {self.model.entries[queue].name}"
         listed = owner.shell(f"relmq parked list --json {chosen}", is_noted=False)[1]
-        ids = [json.loads(line)["id"] for line in listed.splitlines() if line.startswith("{")]
-        if ids:
+        count = sum(line.startswith("{") for line in listed.splitlines())
+        if count:
+            saved = owner.folder / f"dropped-{next(self.numbers)}.jsonl"
             self.place.contents.clear()
-            owner.shell(f"relmq parked drop --all {chosen} --yes {len(ids)} --save dropped-{next(self.numbers)}.jsonl")
-            self.model.drop((queue, id_) for id_ in ids)
-        return bool(ids)
+            owner.shell(f"relmq parked drop --all {chosen} --yes {count} --save {saved.name}")
+            self.model.drop((queue, json.loads(json.loads(line)["body"])["id"])
+                            for line in saved.read_text(encoding="utf-8").splitlines())
+        return count > 0
 
     def erase(self, key: str) -> bool:
         if all(message.key != key for message in self.model.messages.values()):
@@ -495,7 +521,8 @@ class Play:
             yield ("follow",)
         if is_blocked or any(not self.has_audit or self.model.blows.get(p) == "deletion" for p in self.model.lost()):
             yield ("resend",)
-        yield from ((verb, queue) for verb in ("retry", "replay", "replay-out-of-order") for queue in OWNERS)
+        for verb in "retry", "replay", "replay-out-of-order", "replay-forced":
+            yield from ((verb, queue) for queue in OWNERS)
 
     def finish(self) -> None:
         """Mends all, and does what status and the manual say. Then nothing may be left."""

@@ -43,6 +43,7 @@ class Result(NamedTuple):
     commands: list[str]
     seconds: int
     duplicates: int  # by once_per
+    conflicts: int  # that were forced, and took effect
     held: int  # messages that waited behind a parked one
     promise: str = ""  # that was broken
     how: str = ""
@@ -70,7 +71,7 @@ def play(job: Job) -> Result:
         end = {"error": traceback.format_exc()}
     place.close(keeps_data=job.keeps_data and bool(end))
     return Result(job, job.sequence._replace(steps=tuple(taken)), it.commands, round(time.monotonic() - begun),
-                  len(it.model.last.duplicates), len(it.model.held), **end)
+                  len(it.model.last.duplicates), it.model.conflicts, len(it.model.held), **end)
 
 
 class Players:
@@ -181,6 +182,7 @@ def run(args: argparse.Namespace) -> int:
         print(f"{verbs.total()} steps in {time.monotonic() - begun:.0f} s:",
               ", ".join(f"{verbs[verb]} {verb}" for verb in steps.OPERANDS), flush=True)
         print(f"{sum(result.duplicates for result in results)} messages were duplicates by once_per", flush=True)
+        print(f"{sum(result.conflicts for result in results)} conflicts were forced, and took effect", flush=True)
         print(f"{sum(result.held for result in results)} messages waited behind a parked one", flush=True)
         failures = sorted((result for result in results if result.how), key=lambda result: len(result.taken.steps))
         for number, failure in enumerate(failures):

@@ -95,7 +95,7 @@ class Service:
         keeps_name = entry.name != queue  # in the inbox, after a renaming
         return {"queue": entry.name, **({"name": queue} if keeps_name else {}), **self.common["queue"],
                 "max_attempts": 2, "tiers": [TIER],
-                **({"once_per": "payload.request", "compare": ["payload.request"]} if entry.once_per else {}),
+                **({"once_per": "payload.request", "compare": ["payload.amount"]} if entry.once_per else {}),
                 "bindings": [{"exchange": EXCHANGE, "routing_key": event} for event in sorted(entry.bindings)],
                 "handler": {"kind": "sql", "statements": [{"sql": insert, "changes": "required"}]}}
 

@@ -30,12 +30,15 @@ OPERANDS: dict[str, tuple[tuple[str, ...] | None, ...]] = {
     "expire": (None, SERVICES, QUEUE, KEYS),
     "again": (None,),  # a batch, under the same ids
     "repeat": (None, None, KEYS),  # a new batch, with the requests of an earlier one under new ids
+    "differ": (None, None, KEYS),  # the same, but with another amount
+    "reuse": (None, None),  # a new batch, under the ids of an earlier one that has taken effect
     "break": (QUEUE, ("retry", "reject")),
     "erase": (KEYS,),
     **dict.fromkeys(("subscribe", "unsubscribe"), (QUEUE, EVENTS)),
     **dict.fromkeys(("stop", "start", "prune", "rollback", "silence"), (SERVICES,)),
     **dict.fromkeys(("mend", "purge", "purge-parked", "delete", "park", "park-first", "retry", "drop", "replay",
-                     "replay-out-of-order", "acknowledge", "rename", "retire", "remove", "switch-once-per"), (QUEUE,)),
+                     "replay-out-of-order", "replay-forced", "acknowledge", "rename", "retire", "remove",
+                     "switch-once-per"), (QUEUE,)),
     **dict.fromkeys(("new-broker", "resend", "follow"), ()),
 }
 
@@ -64,7 +67,7 @@ class Drawing:
         self.writes: list[Step] = []
         self.repeats: list[Step] = []
         themes = [self.traffic, self.loss, self.loss, self.failure, self.failure, self.binding, self.name, self.any]
-        themes += [self.late_copy]
+        themes += [self.late_copy, self.conflict]
         themes += [self.setting] if "once-per" in traits else []
         themes += [self.order] * 3 if "park-holds" in traits else []
         self.themes = themes + chance.sample(themes, 2) * 4
@@ -88,11 +91,11 @@ class Drawing:
         return self.maybe(share if "once-per" in self.traits else share / 5, [("repeat",)])
 
     def completed(self, step: Step) -> Step:
-        """Names a new batch of messages. `again`, `repeat` and `erase` mostly mean the last batch."""
+        """Names a new batch of messages. A step about an earlier batch mostly means the last one."""
         if step[0] in ("write", "expire"):
             self.writes.append((step[0], f"m{len(self.writes) + 1}", *step[1:]))
             return self.writes[-1]
-        if step[0] not in ("again", "repeat", "erase"):
+        if step[0] not in ("again", "repeat", "differ", "reuse", "erase"):
             return step
 
         writes = self.writes[-1:] * 2 * len(self.writes) + self.writes or [("write", "m1", "", "", KEYS[0])]
@@ -102,7 +105,13 @@ class Drawing:
         if step[0] == "again":
             return "again", self.chance.choice([batch, *(each[1] for each in self.repeats if each[2] == batch)])
 
-        self.repeats.append(("repeat", f"r{len(self.repeats) + 1}", batch, self.chance.choice((key, *KEYS))))
+        name = f"r{len(self.repeats) + 1}"
+        if step[0] == "reuse":
+            self.repeats.append(("reuse", name, batch))
+            return self.repeats[-1]
+
+        differing = [each[1] for each in self.repeats if each[0] == "differ" and each[2] == batch]
+        self.repeats.append((step[0], name, self.chance.choice([batch, *differing]), self.chance.choice((key, *KEYS))))
         return self.repeats[-1]
 
     def traffic(self, queue: str) -> list[Step]:
@@ -150,6 +159,15 @@ class Drawing:
         service, steps = OWNERS[queue], [("again",), ("drop", queue)]
         return [("break", queue, "reject"), *self.write(queue, queue, EVENTS[0]), ("mend", queue), ("stop", service),
                 *self.one_of(steps, steps, steps[::-1], steps + steps[:1]), ("start", service)]
+
+    def conflict(self, queue: str) -> list[Step]:
+        """A second message has the request or the id of a finished one. It may be repeated, and may meet an accident
+        before a person decides."""
+        second = self.one_of([("reuse",)], *[[("differ",)]] * (2 if "once-per" in self.traits else 0))
+        return [*self.write(queue, queue, queue, EVENTS[0]), *second, *self.maybe(0.4, [("again",)]), *self.repeat(0.5),
+                *self.one_of([], [("replay", queue)], self.any(queue), self.name(queue)),
+                *self.one_of([("replay-forced", queue)], [("replay-forced", queue)], [("drop", queue)], []),
+                *self.one_of([], [("again",)], second)]
 
     def binding(self, queue: str) -> list[Step]:
         service, event = OWNERS[queue], self.chance.choice(EVENTS[1:])

@@ -4,8 +4,8 @@ import unittest
 from pathlib import Path
 
 from sequences import steps
-from sequences.model import (GIVEN_UP, NAMED, ONCE, ONCE_PER, ORDER, OVERTAKEN, Broken, Entry, Message, Model, Sight,
-                             Told)
+from sequences.model import (CONFLICT, GIVEN_UP, NAMED, ONCE, ONCE_PER, ORDER, OVERTAKEN, Broken, Entry, Message, Model,
+                             Sight, Told)
 from sequences.play import Play
 from sequences.shorten import shorten
 
@@ -186,6 +186,39 @@ class Repeats(unittest.TestCase):
         self.model.expect_finished()
         self.setUp()
         self.breaks(ONCE_PER, "under two ids: m in orders, r in orders", M, R)
+
+    def test_another_amount_is_neither_dropped_nor_run_until_it_is_forced(self):
+        def begin():
+            self.setUp()
+            self.see(M, r="m")
+            self.model.write("c", DIRECT._replace(amount="less"), "m")
+
+        conflict = "orders", "c"
+        begin()
+        self.breaks(CONFLICT, "dropped as the repeat of one with another amount", M, r="m", c="m")
+        begin()
+        self.see(M, parked=[conflict], r="m")
+        self.model.replay("orders")
+        self.breaks(CONFLICT, "took effect unforced", M, conflict, r="m")
+
+        begin()
+        self.see(M, parked=[conflict], r="m")
+        self.model.replay("orders", force=True)
+        self.model.write("d", DIRECT._replace(amount="less"), "m")
+        self.see(M, conflict, r="m", d="c")
+        self.model.expect_finished()
+
+    def test_a_reused_id_neither_vanishes_nor_runs_until_it_is_forced(self):
+        conflict = "orders", "c"
+        self.see(M, r="m")
+        self.model.write("c", DIRECT._replace(reuses="m"))
+        self.breaks(ONCE, "vanished: c in orders", M, r="m")
+        self.breaks(CONFLICT, "took effect unforced", M, conflict, r="m")
+
+        self.see(M, parked=[conflict], r="m")
+        self.model.replay("orders", force=True)
+        self.see(M, conflict, r="m")
+        self.model.expect_finished()
 
     def test_a_repeat_must_become_done(self):
         self.breaks(ONCE, "vanished: r in orders", M)
