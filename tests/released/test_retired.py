@@ -26,6 +26,8 @@ class Retired(Subscribers):
         self.upgrade()
         self.start(NEW / "relmq-publisher")
         self.start(NEW / "relmq-consumer")
+        self.until(lambda: "m4" in self.call("relmq", "parked", "list"))  # the release has marked it as a replay
+        self.call("relmq", "parked", "replay", "--yes", "--out-of-order")
         self.until_effects("sales", [4])
         self.assertIn("sends 2 message(s) again", self.resend(NEW, "--queue", "sales"))
         self.until_effects("sales", [4, 2, 3])

@@ -153,6 +153,7 @@ class Erase:
         self.write("anna.2", status=3)
         self.until_failed("anna.1")
         self.sql("UPDATE message_deferred SET payload = REPLACE(payload, 'retry', 'hang')")
+        self.sql("UPDATE message_inbox SET payload_hash = NULL")  # or the new payload would be a conflict
         self.until(lambda: "1 message(s) retried" in self.relmq("waiting", "retry", "--all", "--yes", status=(0, 1)))
         self.until(self.handled, ["anna.1", "anna.1"])
         self.assertIn("1 message(s) are in a handler now", self.relmq("erase", "--key", "anna", "--all-queues"))
