@@ -23,12 +23,12 @@ typedef struct need {
 static const need all_needs[] = {
 	{ "relmq_schema", "version", { [RELAY] = SELECT, [CONSUMER] = SELECT } },
 	{ "message_outbox", "status", { [RELAY] = DML } },
-	{ "message_inbox", "business_key_hash", { [CONSUMER] = DML } },
+	{ "message_inbox", "type_hash", { [CONSUMER] = DML } },
 	{ "outbox_lease", "confirmed_at", { [RELAY] = DML, [CONSUMER] = SELECT } },
 	{ "outbox_relay", "report", { [RELAY] = DML } },
-	{ "message_deferred", "parked_id", { [RELAY_WITHOUT_BROKER] = SELECT | INSERT | UPDATE, [CONSUMER] = DML } },
+	{ "message_deferred", "type_hash", { [RELAY_WITHOUT_BROKER] = SELECT | INSERT | UPDATE, [CONSUMER] = DML } },
 	{ "message_step", "step", { [CONSUMER] = DML } }, /* may be a user's view, with only the first columns */
-	{ "message_failure", "overtaken_by", { [CONSUMER] = DML } },
+	{ "message_failure", "copy_type_hash", { [CONSUMER] = DML } },
 	{ "message_parked", "placeholder", { [CONSUMER_WITHOUT_BROKER] = SELECT | INSERT | UPDATE } },
 	{ "relmq_layout", "confirmed_at", { [RELAY] = SELECT, [CONSUMER] = DML } },
 	{ "relmq_lease", "expires_at", { [CONSUMER] = DML } },

@@ -145,6 +145,9 @@ static const relmq__migration additions[] = {
 	{ 38, "0038_ticket_place.sql", (const char[]){
 #embed "additions/0038_ticket_place.sql" suffix(, 0)
 	} },
+	{ 39, "0039_type_hash.sql", (const char[]){
+#embed "additions/0039_type_hash.sql" suffix(, 0)
+	} },
 };
 /* clang-format on */
 

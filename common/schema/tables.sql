@@ -245,6 +245,8 @@ CREATE TABLE IF NOT EXISTS message_inbox (
 	untouched_epoch BIGINT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	-- Lets `relmq trace --key` find finished messages. It has no index, which would slow down each claim.
 	business_key_hash BIGINT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
+	-- The CRC32 of the message's type. NULL: it has none, or that is not known.
+	type_hash INT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	PRIMARY KEY (consumer, msg_id),
 	-- The name comes first, because each consumer deletes its own rows after its own retention.
 	KEY processed_at (consumer, processed_at),
@@ -293,6 +295,8 @@ CREATE TABLE IF NOT EXISTS message_deferred (
 	-- With on_park: the row only keeps the place of this row of message_parked, and next_attempt_at is in 2038.
 	-- NULL: the message is not parked.
 	parked_id BIGINT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
+	-- As in message_inbox.
+	type_hash INT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	PRIMARY KEY (consumer, business_key, position),
 	UNIQUE KEY `position` (position),
 	-- A redelivered message gets no second row.
@@ -425,6 +429,8 @@ CREATE TABLE IF NOT EXISTS message_failure (
 	followed_by VARBINARY(255) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	-- The id of a later message that has taken effect. NULL: none is known.
 	overtaken_by VARBINARY(255) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
+	-- The type_hash of the copy that has failed last, as in message_inbox.
+	copy_type_hash INT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	PRIMARY KEY (consumer, msg_id),
 	KEY msg_id (msg_id),
 	KEY business_key (business_key, failed_at),

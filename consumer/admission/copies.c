@@ -8,11 +8,20 @@
 #include "consumer/admission/admission.h"
 #include "consumer/inbox/hashes.h"
 #include "db/list.h"
+#include "records/message/conflict.h"
 #include "records/waiting/deferred_table.h"
 #include "spans/context.h"
 
 enum { ASK_ANYWAY_MS = 1000 };
-enum { NUMBER, CREATED_US, HASH, PARKED_IN, DROPPED_US, QUEUE }; /* the columns of relmq__failure_read_waiting() */
+enum {
+	NUMBER,
+	CREATED_US,
+	PAYLOAD_HASH,
+	TYPE_HASH,
+	PARKED_IN,
+	DROPPED_US,
+	QUEUE
+}; /* of relmq__failure_read_waiting() */
 
 static _Atomic uint64_t *slot_of(relmq__work_queue *q, uint64_t id_hash)
 {
@@ -59,10 +68,16 @@ static bool has_later_copy(relmq__db *db, const relmq_delivery *d, int64_t dropp
 	return d->row.copies > 0 && relmq__deferred_table_last_copy_us(db, d->row.position) > dropped_us;
 }
 
+static bool has_same_content(const relmq_delivery *d, MYSQL_ROW row)
+{
+	const relmq__known_hashes failed = relmq__hashes_read_known(row + PAYLOAD_HASH);
+	return failed.payload == d->inbox.payload_hash && !relmq__types_differ(failed.type, d->inbox.type_hash);
+}
+
 /* Whether the failure in a row of relmq__failure_read_waiting() stands for the delivery too. */
 static bool is_covered_by(const relmq__recorder *r, const relmq_delivery *d, MYSQL_ROW row)
 {
-	if (row[CREATED_US] == NULL || relmq__hash_read(row[HASH]) != d->inbox.payload_hash)
+	if (row[CREATED_US] == NULL || !has_same_content(d, row))
 		return false;
 
 	bool is_other = is_other_copy(d, relmq__field_number(row[CREATED_US]));
@@ -82,7 +97,7 @@ static bool is_covered_by(const relmq__recorder *r, const relmq_delivery *d, MYS
 static bool may_be_copy_of_dropped(const relmq_delivery *d, MYSQL_ROW row)
 {
 	return d->state == RELMQ__DELIVERY_QUEUED && row[DROPPED_US] != NULL && is_undated(d) &&
-	    relmq__hash_read(row[HASH]) == d->inbox.payload_hash;
+	    has_same_content(d, row);
 }
 
 static void reject(relmq_delivery *d)

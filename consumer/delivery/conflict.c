@@ -21,12 +21,17 @@ void relmq__conflict_judge_arrival(relmq_delivery *d)
 
 /* --- the id ----------------------------------------------------------------------------------- */
 
+static bool has_other_payload(const relmq_delivery *d)
+{
+	uint64_t known = d->inbox.known.payload, own = d->inbox.payload_hash;
+	return known != 0 && own != 0 && known != own;
+}
+
 /* relmq itself chooses the id of a repair and of a saga's command or undo. It sends those again on purpose, perhaps
  * with a newer payload. */
 bool relmq__conflict_reuses_id(const relmq_delivery *d)
 {
-	uint64_t known = d->inbox.known_hash, own = d->inbox.payload_hash;
-	if (known == 0 || own == 0 || known == own)
+	if (!has_other_payload(d) && !relmq__types_differ(d->inbox.known.type, d->inbox.type_hash))
 		return false;
 	return d->saga.role == RELMQ__ROLE_NONE && !relmq__is_repair(d);
 }
@@ -35,9 +40,9 @@ static void reject_for_id(relmq_delivery *d, const char *doubt)
 {
 	d->conflict.kind = RELMQ__CONFLICT_OF_ID;
 	relmq_delivery_reason(d,
-	    "conflict with message %s, which had the same id and another payload%s; let the sender give each message an"
+	    "conflict with message %s, which had the same id and another %s%s; let the sender give each message an"
 	    " id of its own; " HOW_TO_RUN,
-	    relmq_delivery_id(d), doubt);
+	    relmq_delivery_id(d), has_other_payload(d) ? "payload" : "type", doubt);
 	relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
 }
 

@@ -8,7 +8,7 @@
 /** Call on arrival. Moves a conflict to REJECT that has come back without being forced. */
 void relmq__conflict_judge_arrival(relmq_delivery *d);
 
-/** For a delivery whose id was found in the inbox: whether that id had another payload. */
+/** For a delivery whose id was found in the inbox: whether that id had another payload or type. */
 bool relmq__conflict_reuses_id(const relmq_delivery *d);
 /** Moves a QUEUED delivery whose id was found DONE to DUPLICATE, or as a conflict to REJECT. */
 void relmq__conflict_judge_id(relmq_delivery *d);

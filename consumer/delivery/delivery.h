@@ -103,6 +103,10 @@ typedef struct relmq__found_step {
 	bool has_token;               /* the holder's handler has committed by itself, and was cut off */
 } relmq__found_step;
 
+typedef struct relmq__known_hashes { /* of a row in message_inbox; 0: NULL */
+	uint64_t payload, type;
+} relmq__known_hashes;
+
 typedef enum relmq__conflict_kind { /* what a delivery shares with a message that has another payload */
 	RELMQ__CONFLICT_NONE,
 	RELMQ__CONFLICT_OF_ID,
@@ -199,7 +203,8 @@ struct relmq_delivery {
 		bool locked;                  /* another session had locked the row at the last check */
 		uint64_t epoch;               /* the claim's epoch while an external handler has the message; else 0 */
 		uint64_t payload_hash;        /* see inbox/hashes.h; 0: not known */
-		uint64_t known_hash;          /* the payload hash that the id's row has */
+		uint32_t type_hash;           /* see inbox/hashes.h; 0: none, or not known */
+		relmq__known_hashes known;    /* what the id's row has */
 		uint64_t key_hash;            /* of the business key; 0: none, or not known */
 		amqp_bytes_t idempotency_key; /* what an external handler gets in place of the id; or empty */
 		uint64_t step_hash;       /* of the step that its external handler's calls were for; 0: they had none */

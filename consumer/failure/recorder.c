@@ -61,6 +61,7 @@ static relmq__failure failure_of(const relmq_delivery *d)
 		.attempt = d->attempt,
 		.created_us = relmq__msg_header_int(d->msg, "x-relmq-created-us", 0),
 		.payload_hash = d->inbox.payload_hash,
+		.type_hash = d->inbox.type_hash,
 		.is_replay = d->order.is_replay,
 		.is_unwatched = d->order.is_unwatched,
 		.state = d->state == RELMQ__DELIVERY_ANSWERED ? RELMQ__FAILURE_ANSWERED : RELMQ__FAILURE_PARKED };

@@ -4,13 +4,16 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
+#include "records/message/conflict.h"
 
 void relmq__hashes_set(relmq_delivery *d)
 {
 	size_t len = 0;
 	const void *body = relmq_delivery_body(d, &len);
-	if (d->inbox.payload_hash == 0)
+	if (d->inbox.payload_hash == 0) {
 		d->inbox.payload_hash = relmq__payload_hash(body, len);
+		d->inbox.type_hash = relmq__type_hash(&d->msg->props);
+	}
 	relmq__hashes_set_keys(d);
 }
 
@@ -35,4 +38,9 @@ void relmq__hash_add_value(relmq__buf *sql, uint64_t hash)
 uint64_t relmq__hash_read(const char *field)
 {
 	return field != NULL ? strtoull(field, NULL, 10) : 0;
+}
+
+relmq__known_hashes relmq__hashes_read_known(MYSQL_ROW fields)
+{
+	return (relmq__known_hashes){ .payload = relmq__hash_read(fields[0]), .type = relmq__hash_read(fields[1]) };
 }

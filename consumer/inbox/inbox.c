@@ -23,7 +23,7 @@ static void note_state(relmq_delivery *const *ds, size_t n, relmq__inbox_state *
 		if (!has_id(ds[i], row[0], id_len))
 			continue;
 		states[i] = (relmq__inbox_state) strtoul(row[1], NULL, 10);
-		ds[i]->inbox.known_hash = relmq__hash_read(row[2]);
+		ds[i]->inbox.known = relmq__hashes_read_known(row + 2);
 	}
 }
 
@@ -35,7 +35,7 @@ relmq_code relmq__inbox_known(
 		states[i] = RELMQ__INBOX_NONE;
 
 	relmq__buf_reset(sql);
-	relmq__buf_adds(sql, "SELECT msg_id, state, payload_hash FROM message_inbox FORCE INDEX (PRIMARY)");
+	relmq__buf_adds(sql, "SELECT msg_id, state, payload_hash, type_hash FROM message_inbox FORCE INDEX (PRIMARY)");
 	relmq__inbox_add_where_in(sql, ds, n);
 
 	relmq_code code = relmq__db_ask(db, sql, &res, err);
@@ -70,12 +70,13 @@ void relmq__inbox_claims(
 	if (txn_token != 0)
 		columns = ", state, processed_at, lease_owner";
 	relmq__buf_addf(sql,
-	    "INSERT%s INTO message_inbox (consumer, msg_id, payload_hash, business_key_hash%s) VALUES ", utc_hint(db),
-	    columns);
+	    "INSERT%s INTO message_inbox (consumer, msg_id, payload_hash, type_hash, business_key_hash%s) VALUES ",
+	    utc_hint(db), columns);
 
 	for (size_t i = 0; sorted != NULL && i < n; i++) {
 		relmq__inbox_add_row(sql, i, relmq__inbox_key_of(sorted[i]));
 		relmq__hash_add_value(sql, sorted[i]->inbox.payload_hash);
+		relmq__hash_add_value(sql, sorted[i]->inbox.type_hash);
 		relmq__hash_add_value(sql, sorted[i]->inbox.key_hash);
 		if (txn_token != 0) {
 			relmq__buf_adds(sql, "," RELMQ__SQL_INBOX_PROCESSING ",NOW(6),");
@@ -191,7 +192,7 @@ void relmq__inbox_drop_shared_starts(relmq__buf *sql, relmq_delivery *const *ds,
 static relmq_code read_row(relmq__db *db, relmq__buf *sql, relmq__inbox_key key, const char *lock,
     relmq__inbox_state *state, unsigned *starts, relmq__error *err)
 {
-	enum { STATE, ATTEMPTS, HASH, EXTERNAL, LEASED, HAS_TOKEN };
+	enum { STATE, ATTEMPTS, PAYLOAD_HASH, TYPE_HASH, EXTERNAL, LEASED, HAS_TOKEN };
 	MYSQL_RES *res;
 	*state = RELMQ__INBOX_NONE;
 	*starts = 0;
@@ -201,7 +202,7 @@ static relmq_code read_row(relmq__db *db, relmq__buf *sql, relmq__inbox_key key,
 	    "SELECT state, attempts, %s, " RELMQ__SQL_INBOX_WAS_EXTERNAL
 	    ", (NOW(6) BETWEEN processed_at AND lease_until) IS TRUE,"
 	    " lease_owner LIKE '" RELMQ__INBOX_TXN_TOKEN "%%' FROM message_inbox",
-	    key.through_view ? "NULL" : "payload_hash");
+	    key.through_view ? "NULL, NULL" : "payload_hash, type_hash");
 	relmq__inbox_add_where(sql, key);
 	relmq__buf_adds(sql, lock);
 
@@ -213,8 +214,8 @@ static relmq_code read_row(relmq__db *db, relmq__buf *sql, relmq__inbox_key key,
 	if (row != NULL) {
 		*state = (relmq__inbox_state) strtoul(row[STATE], NULL, 10);
 		*starts = (unsigned) strtoul(row[ATTEMPTS], NULL, 10);
-		if (key.known_hash != NULL)
-			*key.known_hash = relmq__hash_read(row[HASH]);
+		if (key.known != NULL)
+			*key.known = relmq__hashes_read_known(row + PAYLOAD_HASH);
 	}
 
 	if (row != NULL && *state == RELMQ__INBOX_PROCESSING) {
@@ -248,7 +249,8 @@ static relmq_code take_over(relmq__db *db, relmq__buf *sql, relmq__inbox_key key
 	relmq__inbox_add_txn_token(sql, key.txn_token);
 
 	if (key.payload_hash != 0)
-		relmq__buf_addf(sql, ", payload_hash = %llu", (unsigned long long) key.payload_hash);
+		relmq__buf_addf(sql, ", payload_hash = %llu, type_hash = NULLIF(%u, 0)",
+		    (unsigned long long) key.payload_hash, key.type_hash);
 	if (key.key_hash != 0)
 		relmq__buf_addf(sql, ", business_key_hash = %llu", (unsigned long long) key.key_hash);
 	if (!key.through_view)
@@ -262,12 +264,13 @@ static void build_claim(const relmq__db *db, relmq__buf *sql, relmq__inbox_key k
 {
 	relmq__buf_reset(sql);
 	relmq__buf_addf(sql, "INSERT%s IGNORE INTO message_inbox (consumer, msg_id%s, state, processed_at%s) VALUES ",
-	    utc_hint(db), key.through_view ? "" : ", payload_hash, business_key_hash",
+	    utc_hint(db), key.through_view ? "" : ", payload_hash, type_hash, business_key_hash",
 	    key.txn_token != 0 ? ", lease_owner" : "");
 
 	relmq__inbox_add_row(sql, 0, key);
 	if (!key.through_view) {
 		relmq__hash_add_value(sql, key.payload_hash);
+		relmq__hash_add_value(sql, key.type_hash);
 		relmq__hash_add_value(sql, key.key_hash);
 	}
 	relmq__buf_addf(sql, ",%d,NOW(6)%s", claimed_state(key), key.txn_token != 0 ? "," : "");

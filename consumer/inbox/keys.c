@@ -13,7 +13,8 @@ relmq__inbox_key relmq__inbox_key_of(relmq_delivery *d)
 		.id = relmq__delivery_id_bytes(d),
 		.payload_hash = d->inbox.payload_hash,
 		.key_hash = d->inbox.key_hash,
-		.known_hash = &d->inbox.known_hash };
+		.type_hash = d->inbox.type_hash,
+		.known = &d->inbox.known };
 }
 
 relmq__inbox_key relmq__inbox_key_of_calls(relmq__inbox_key key, const relmq__inbox_past *past)

@@ -16,13 +16,14 @@ typedef struct relmq__inbox_past { /* what earlier runs have left of a message t
 typedef struct relmq__inbox_key {
 	const char *consumer;
 	amqp_bytes_t id;
-	uint64_t payload_hash;   /* to be stored with DONE */
-	uint64_t key_hash;       /* of the business key */
-	uint64_t *known_hash;    /* gets the payload hash of an existing row; may be NULL */
-	bool through_view;       /* message_inbox may be a user's view, which lacks the invisible columns */
-	bool skips_external;     /* relmq__inbox_claim_one() leaves an external handler's claim as it is */
-	uint64_t txn_token;      /* if not 0, the claim is PROCESSING and has this token */
-	relmq__inbox_past *past; /* if set, gets the row's past; the claim then respects a lease and a service */
+	uint64_t payload_hash; /* to be stored with DONE */
+	uint64_t key_hash;     /* of the business key */
+	uint32_t type_hash;
+	relmq__known_hashes *known; /* gets the hashes of an existing row; may be NULL */
+	bool through_view;          /* message_inbox may be a user's view, which lacks the invisible columns */
+	bool skips_external;        /* relmq__inbox_claim_one() leaves an external handler's claim as it is */
+	uint64_t txn_token;         /* if not 0, the claim is PROCESSING and has this token */
+	relmq__inbox_past *past;    /* if set, gets the row's past; the claim then respects a lease and a service */
 } relmq__inbox_key;
 
 relmq__inbox_key relmq__inbox_key_of(relmq_delivery *d);

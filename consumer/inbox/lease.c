@@ -68,13 +68,14 @@ static void build_insert(relmq__claimer *c, relmq_delivery *const *sorted, size_
 	relmq__buf_reset(b);
 	relmq__buf_addf(b,
 	    "INSERT INTO message_inbox"
-	    " (consumer, msg_id, payload_hash, business_key_hash%s, state, processed_at, attempts, epoch, lease_owner,"
-	    " lease_until) VALUES ",
+	    " (consumer, msg_id, payload_hash, type_hash, business_key_hash%s, state, processed_at, attempts, epoch,"
+	    " lease_owner, lease_until) VALUES ",
 	    has_steps ? ", step_hash, once_per_hash" : "");
 
 	for (size_t i = 0; i < n; i++) {
 		relmq__inbox_add_row(b, i, relmq__inbox_key_of(sorted[i]));
 		relmq__hash_add_value(b, sorted[i]->inbox.payload_hash);
+		relmq__hash_add_value(b, sorted[i]->inbox.type_hash);
 		relmq__hash_add_value(b, sorted[i]->inbox.key_hash);
 		if (has_steps) {
 			relmq__hash_add_value(b, relmq__once_step_hash(sorted[i]));
@@ -103,6 +104,8 @@ static void add_end_of_dead_leases(relmq__claimer *c, relmq_delivery *const *ds,
 		    prefix);
 }
 
+#define HAD_NO_EFFECT "(payload_hash IS NULL OR epoch <= IFNULL(untouched_epoch, 0))"
+
 /* Builds the upsert that takes free claims. A claim is free without a running lease, or if this worker owns it: a
  * worker runs an id only once at a time, so its own claim is left over from an aborted run. The columns that this
  * condition reads change last, because each assignment sees the earlier ones. A message with may_crash counts one more
@@ -125,11 +128,11 @@ static void build_take(relmq__claimer *c, relmq_delivery *const *sorted, size_t 
 	relmq__buf_adds(b, " ON DUPLICATE KEY UPDATE");
 	add_end_of_dead_leases(c, sorted, n);
 
-	/* The row keeps the hash of a payload whose calls may have had an effect. */
+	/* The row keeps the hashes of a message whose calls may have had an effect. */
 	relmq__sql_addf(b,
-	    " payload_hash = CASE WHEN %s AND (payload_hash IS NULL OR epoch <= IFNULL(untouched_epoch, 0))"
-	    " THEN VALUES(payload_hash) ELSE payload_hash END,",
-	    is_free);
+	    " type_hash = CASE WHEN %s AND " HAD_NO_EFFECT " THEN VALUES(type_hash) ELSE type_hash END,"
+	    " payload_hash = CASE WHEN %s AND " HAD_NO_EFFECT " THEN VALUES(payload_hash) ELSE payload_hash END,",
+	    is_free, is_free);
 
 	relmq__sql_addf(b, " attempts = CASE WHEN NOT %s THEN attempts", is_free);
 	if (sorted[0]->may_crash)
@@ -158,7 +161,8 @@ static void build_read(relmq__claimer *c, relmq_delivery *const *ds, size_t n)
 	relmq__buf_reset(b);
 	relmq__sql_addf(b,
 	    "SELECT msg_id, state, epoch, attempts, lease_owner LIKE %s:bytes,"
-	    " " RELMQ__UNTIL_US("lease_until") " DIV 1000, payload_hash, %s FROM message_inbox FORCE INDEX (PRIMARY)",
+	    " " RELMQ__UNTIL_US("lease_until") " DIV 1000, payload_hash, type_hash, %s"
+	                                       " FROM message_inbox FORCE INDEX (PRIMARY)",
 	    c->any_owner, RELMQ__ONCE_CALL_COLUMNS);
 	relmq__inbox_add_where_in(b, ds, n);
 }
@@ -183,7 +187,7 @@ static relmq__claim read_claim(relmq_delivery *d, MYSQL_ROW row)
 {
 	uint64_t epoch = strtoull(row[2], NULL, 10);
 	unsigned attempts = (unsigned) strtoul(row[3], NULL, 10);
-	d->inbox.known_hash = relmq__hash_read(row[6]);
+	d->inbox.known = relmq__hashes_read_known(row + 6);
 
 	if (strtoul(row[1], NULL, 10) == RELMQ__INBOX_DONE)
 		return RELMQ__CLAIM_DONE;
@@ -215,7 +219,7 @@ static relmq_code read_claims(
 		if (at == NULL)
 			continue;
 		claims[at - sorted] = read_claim(*at, row);
-		code = relmq__once_read_calls(*at, row + 7, mysql_fetch_lengths(res) + 7, err);
+		code = relmq__once_read_calls(*at, row + 8, mysql_fetch_lengths(res) + 8, err);
 	}
 	mysql_free_result(res);
 

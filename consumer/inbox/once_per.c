@@ -434,8 +434,9 @@ relmq_code relmq__once_record_duplicates(
 	if (sorted == NULL)
 		return relmq__fail_nomem(err);
 
-	relmq__buf_adds(
-	    sql, "INSERT INTO message_inbox (consumer, msg_id, payload_hash, business_key_hash, duplicate_of) VALUES ");
+	relmq__buf_adds(sql,
+	    "INSERT INTO message_inbox (consumer, msg_id, payload_hash, type_hash, business_key_hash, duplicate_of)"
+	    " VALUES ");
 	for (size_t i = 0; i < n; i++) {
 		relmq_delivery *d = sorted[i];
 		if (d->once.found.state != RELMQ__STEP_DONE)
@@ -443,6 +444,7 @@ relmq_code relmq__once_record_duplicates(
 
 		relmq__inbox_add_row(sql, rows++, relmq__inbox_key_of(d));
 		relmq__hash_add_value(sql, d->inbox.payload_hash);
+		relmq__hash_add_value(sql, d->inbox.type_hash);
 		relmq__hash_add_value(sql, d->inbox.key_hash);
 		relmq__buf_adds(sql, ",");
 		relmq__sql_bytes(sql, d->once.found.holder.bytes, d->once.found.holder.len);
@@ -454,6 +456,7 @@ relmq_code relmq__once_record_duplicates(
 	relmq__buf_adds(sql, " ON DUPLICATE KEY UPDATE ");
 	relmq__buf_adds(sql, UNLESS_DONE("duplicate_of", "VALUES(duplicate_of)"));
 	relmq__buf_adds(sql, UNLESS_DONE("payload_hash", "VALUES(payload_hash)"));
+	relmq__buf_adds(sql, UNLESS_DONE("type_hash", "VALUES(type_hash)"));
 	relmq__buf_adds(sql, UNLESS_DONE("business_key_hash", "VALUES(business_key_hash)"));
 	relmq__buf_adds(sql, UNLESS_DONE("processed_at", "NOW(6)") UNLESS_DONE("lease_owner", "''"));
 	relmq__buf_adds(sql, "lease_until = NULL, state = " RELMQ__SQL_INBOX_DONE);

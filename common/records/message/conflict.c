@@ -4,12 +4,19 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <zlib.h>
 
 #include "base/hash.h"
 #include "base/utf8.h"
 #include "mq/fields.h"
 
 enum { HASH_DIGITS = 16, NAME_MAX_BYTES = 255 };
+
+uint32_t relmq__type_hash(const amqp_basic_properties_t *props)
+{
+	bool has_type = (props->_flags & AMQP_BASIC_TYPE_FLAG) != 0 && props->type.len > 0;
+	return has_type ? (uint32_t) crc32(0, props->type.bytes, (uInt) props->type.len) : 0;
+}
 
 bool relmq__conflict_mark(relmq__msg *m, amqp_bytes_t first, uint64_t hash)
 {
@@ -40,7 +47,8 @@ static amqp_bytes_t with_suffix(relmq__msg *m, amqp_bytes_t name, uint64_t hash)
 bool relmq__conflict_mark_reused_id(relmq__msg *m, uint64_t payload_hash, uint64_t hash)
 {
 	amqp_bytes_t id = m->props.message_id;
-	amqp_bytes_t own_id = with_suffix(m, id, payload_hash ^ relmq__payload_hash(id.bytes, id.len));
+	uint64_t content_hash = payload_hash ^ relmq__type_hash(&m->props);
+	amqp_bytes_t own_id = with_suffix(m, id, content_hash ^ relmq__payload_hash(id.bytes, id.len));
 	if (own_id.len == 0 || !relmq__conflict_mark(m, id, hash))
 		return false;
 

@@ -1,8 +1,8 @@
 /* records/message/conflict.h - the headers that mark a message as a conflict, and the one that lets it run.
  *
- * A conflict has the id of a finished message, or its step of once_per, but another payload. It is parked. The mark
- * stays on the message, so a consumer parks it again however it comes back, unless a person has forced the replay.
- * Knows no database and no connection. */
+ * A conflict has the id of a finished message, and another payload or type. Or it has that message's step of once_per,
+ * and another payload. It is parked. The mark stays on the message, so a consumer parks it again however it comes back,
+ * unless a person has forced the replay. Knows no database and no connection. */
 #ifndef RELMQ_RECORDS_MESSAGE_CONFLICT_H
 #define RELMQ_RECORDS_MESSAGE_CONFLICT_H
 
@@ -14,10 +14,19 @@
 #define RELMQ__CONFLICT_H_HASH   "x-relmq-conflict-hash"
 #define RELMQ__CONFLICT_H_FORCED "x-relmq-forced"
 
+/** The hash of the AMQP property `type`, as the columns type_hash store it. 0 stands for NULL: there is no type. */
+uint32_t relmq__type_hash(const amqp_basic_properties_t *props);
+
+/** A message without a type may be a copy of any other: type_from gives a type only to the copy that runs. */
+static inline bool relmq__types_differ(uint64_t a, uint64_t b)
+{
+	return a != 0 && b != 0 && a != b;
+}
+
 /** Marks `m` as a conflict with the message `first`, and takes back an earlier force. `hash` is that of the compared
  *  values, or of the payload. False: out of memory. */
 bool relmq__conflict_mark(relmq__msg *m, amqp_bytes_t first, uint64_t hash);
-/** Marks a message whose id another payload has used, and gives it an id of its own: ID/conflict-HASH. So one id still
+/** Marks a message whose id another message has used, and gives it an id of its own: ID/conflict-HASH. So one id still
  *  names one message in all tables, and each copy of the conflict gets the same id. False: out of memory. */
 bool relmq__conflict_mark_reused_id(relmq__msg *m, uint64_t payload_hash, uint64_t hash);
 

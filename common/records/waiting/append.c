@@ -15,6 +15,7 @@
 #include "db/list.h"
 #include "mq/fields.h"
 #include "records/homes/broker_row.h"
+#include "records/message/conflict.h"
 #include "records/message/source.h"
 #include "records/routes/routes.h"
 #include "records/waiting/arrivals.h"
@@ -198,7 +199,8 @@ static relmq_code lock_same_ids(batch *b, MYSQL_RES **found, relmq__error *err)
 	relmq__appender *a = b->a;
 	relmq__buf_reset(&a->table.sql);
 	relmq__list_begin(&a->table.sql,
-	    "SELECT e.i, d.position, " RELMQ__PAYLOAD_HASH_SQL " FROM (SELECT DISTINCT j.i, (SELECT l.position"
+	    "SELECT e.i, d.position, " RELMQ__PAYLOAD_HASH_SQL ", d.type_hash"
+	    " FROM (SELECT DISTINCT j.i, (SELECT l.position"
 	    " FROM message_deferred l FORCE INDEX (msg_id) WHERE l.consumer = UNHEX(j.c) AND l.msg_id = UNHEX(j.m))"
 	    " AS p FROM");
 
@@ -217,7 +219,8 @@ static relmq_code lock_same_ids(batch *b, MYSQL_RES **found, relmq__error *err)
 	return code;
 }
 
-/* Takes each message that has a row with the same id and payload out of the batch, and raises that row's `copies`. */
+/* Takes each message that has a row with the same id, payload and type out of the batch, and raises that row's
+ * `copies`. */
 static relmq_code join_copies(batch *b, relmq__error *err)
 {
 	relmq__buf copies = { 0 };
@@ -229,7 +232,10 @@ static relmq_code join_copies(batch *b, relmq__error *err)
 
 	for (MYSQL_ROW same; (same = mysql_fetch_row(found)) != NULL;) {
 		row *r = &b->rows[strtoul(same[0], NULL, 10) % b->count];
-		r->joined = strtoull(same[2], NULL, 10) == relmq__payload_hash(r->msg->body.bytes, r->msg->body.len);
+		uint64_t payload_hash = strtoull(same[2], NULL, 10),
+		         type_hash = (uint64_t) relmq__field_number(same[3]);
+		r->joined = payload_hash == relmq__payload_hash(r->msg->body.bytes, r->msg->body.len) &&
+		    !relmq__types_differ(type_hash, relmq__type_hash(&r->msg->props));
 		if (r->joined)
 			relmq__deferred_table_list_copy(&copies, strtoull(same[1], NULL, 10), r->msg);
 	}

@@ -20,8 +20,10 @@
 /* relmq__payload_hash() of the row, as a SQL expression. */
 #define RELMQ__PAYLOAD_HASH_SQL "CONV(LEFT(SHA2(payload, 256), 16), 16, 10)"
 
-/* The SQL condition that the row `i` of message_inbox has no other payload than the row `d`; never NULL. */
-#define RELMQ__SQL_NO_OTHER_PAYLOAD "IFNULL(i.payload_hash = CAST(" RELMQ__PAYLOAD_HASH_SQL " AS UNSIGNED), TRUE)"
+/* The SQL condition that the row `i` of message_inbox has no other payload or type than the row `d`; never NULL. */
+#define RELMQ__SQL_NO_OTHER_PAYLOAD                                                     \
+	"(IFNULL(i.payload_hash = CAST(" RELMQ__PAYLOAD_HASH_SQL " AS UNSIGNED), TRUE)" \
+	" AND IFNULL(i.type_hash = d.type_hash, TRUE))"
 /* The SQL condition that the message of the row `d` is done. A conflict is not, although its id is. */
 #define RELMQ__SQL_DEFERRED_IS_DONE                                                    \
 	"(SELECT i.state = " RELMQ__SQL_INBOX_DONE " AND " RELMQ__SQL_NO_OTHER_PAYLOAD \
@@ -60,7 +62,7 @@
 #define RELMQ__SQL_IN_OWN_LIST                                                                           \
 	"(f.business_key IN (f.msg_id, CONCAT(LEFT(f.msg_id, 254), '" RELMQ__DEFERRED_OWN_LIST "')) AND" \
 	" NOT " RELMQ__SQL_HAS_HEADER("f.headers", "'x-relmq-key'", "f.business_key") ")"
-/* The format of the suffix of msg_id, if the id has a row with another payload. Takes this payload's hash. */
+/* The format of the suffix of msg_id, if the id has a row with another payload or type. Takes a hash of both. */
 #define RELMQ__DEFERRED_OTHER_PAYLOAD "#%016llx"
 
 #endif

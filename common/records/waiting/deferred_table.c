@@ -11,6 +11,7 @@
 #include "db/times.h"
 #include "mq/encode.h"
 #include "mq/fields.h"
+#include "records/message/conflict.h"
 #include "records/waiting/deferred_row.h"
 
 void relmq__deferred_table_free(relmq__deferred_table *t)
@@ -28,8 +29,8 @@ static void begin_values(relmq__deferred_table *t, const relmq__deferred_row *ro
 
 	if (sql->len == 0)
 		relmq__buf_addf(sql,
-		    "INSERT INTO message_deferred (consumer, business_key, properties, headers, payload, next_attempt_at,"
-		    "%s%s msg_id) VALUES (",
+		    "INSERT INTO message_deferred (consumer, business_key, properties, headers, payload, type_hash,"
+		    " next_attempt_at,%s%s msg_id) VALUES (",
 		    history != NULL ? " judged_at, failing_since, strikes," : "",
 		    row->tries != NULL ? " attempts, starts, reason," : "");
 	else
@@ -46,6 +47,11 @@ static void begin_values(relmq__deferred_table *t, const relmq__deferred_row *ro
 		relmq__sql_bytes(sql, columns[i].bytes, columns[i].len);
 		relmq__buf_adds(sql, ",");
 	}
+
+	uint32_t type_hash = relmq__type_hash(row->props);
+	if (type_hash != 0)
+		relmq__buf_addu(sql, type_hash);
+	relmq__buf_adds(sql, type_hash != 0 ? "," : "NULL,");
 
 	if (row->due_in_ms > 0)
 		relmq__buf_addf(sql, RELMQ__FROM_NOW ",", (long long) row->due_in_ms * 1000);
@@ -65,11 +71,12 @@ static void begin_values(relmq__deferred_table *t, const relmq__deferred_row *ro
 	relmq__buf_adds(sql, row->tries->reason != NULL ? "," : "NULL,");
 }
 
-/* Appends the msg_id of the row for the case that its id has a row with another payload. */
+/* Appends the msg_id of the row for the case that its id has a row with another payload or type. */
 static void add_other_id(relmq__buf *sql, const relmq__deferred_row *row, unsigned long long hash)
 {
 	char suffix[32];
-	size_t suffix_len = (size_t) snprintf(suffix, sizeof(suffix), RELMQ__DEFERRED_OTHER_PAYLOAD, hash);
+	unsigned long long of_both = hash ^ relmq__type_hash(row->props);
+	size_t suffix_len = (size_t) snprintf(suffix, sizeof(suffix), RELMQ__DEFERRED_OTHER_PAYLOAD, of_both);
 	int kept = (int) relmq__min(row->id.len, RELMQ__DEFERRED_NAME_BYTES - suffix_len);
 	relmq__sql_addf(sql, "CONCAT(%.*s:bytes, %s:bytes)", kept, (const char *) row->id.bytes, suffix);
 }
@@ -89,7 +96,8 @@ void relmq__deferred_table_add(relmq__deferred_table *t, const relmq__deferred_r
 /* ~0 + 1 overflows, which is an error in every sql_mode. */
 void relmq__deferred_table_or_join(relmq__deferred_table *t)
 {
-	relmq__buf_adds(&t->sql, COUNT_COPY " + ~0 * (payload <> VALUES(payload))");
+	relmq__buf_adds(
+	    &t->sql, COUNT_COPY " + ~0 * ((payload <> VALUES(payload) OR type_hash <> VALUES(type_hash)) IS TRUE)");
 }
 
 /* Follows the assignment to `copies`, and notes a copy that was written at `us`. */
@@ -111,9 +119,9 @@ void relmq__deferred_table_add_or_join(
 
 	relmq__buf_reset(sql);
 	relmq__sql_addf(sql,
-	    "SET @relmq_other = (SELECT CAST(" RELMQ__PAYLOAD_HASH_SQL " AS UNSIGNED) <> %llu FROM message_deferred"
-	    " WHERE consumer = %s:bytes AND msg_id = %.*s:bytes)",
-	    hash, row->consumer, (int) row->id.len, id);
+	    "SET @relmq_other = (SELECT CAST(" RELMQ__PAYLOAD_HASH_SQL " AS UNSIGNED) <> %llu"
+	    " OR type_hash <> NULLIF(%u, 0) FROM message_deferred WHERE consumer = %s:bytes AND msg_id = %.*s:bytes)",
+	    hash, relmq__type_hash(row->props), row->consumer, (int) row->id.len, id);
 	(void) relmq__multi_query_add(multi, sql, RELMQ__MULTI_PLAIN);
 
 	relmq__buf_reset(sql);

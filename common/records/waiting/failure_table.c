@@ -49,6 +49,13 @@ static void add_watch(relmq__buf *sql, const relmq__failure *f)
 		    (long long) f->parked_before);
 }
 
+/* The values that name the copy which has failed. */
+static void add_copy(relmq__buf *sql, const relmq__failure *f)
+{
+	relmq__buf_addf(sql, ",%lld,%llu,NULLIF(%u, 0),NOW(6)", (long long) f->created_us,
+	    (unsigned long long) f->payload_hash, f->type_hash);
+}
+
 /* A key that is longer than its column, as a foreign publisher may send, is stored as empty. */
 static void add_failure(relmq__buf *sql, const relmq__failure *f)
 {
@@ -56,7 +63,7 @@ static void add_failure(relmq__buf *sql, const relmq__failure *f)
 	    f->consumer, RELMQ__BYTES(f->id), f->queue, f->key.len <= SHORT_MAX ? (int) f->key.len : 0,
 	    (const char *) f->key.bytes, f->reason, f->reason, f->attempt, (int) f->state,
 	    (long long) f->delay_ms * 1000);
-	relmq__buf_addf(sql, ",%lld,%llu,NOW(6)", (long long) f->created_us, (unsigned long long) f->payload_hash);
+	add_copy(sql, f);
 	add_watch(sql, f);
 }
 
@@ -65,7 +72,7 @@ relmq_code relmq__failure_write(relmq__db *db, const relmq__failure *failures, s
 	relmq__buf sql = { 0 };
 	relmq__buf_adds(&sql,
 	    "INSERT INTO message_failure (consumer, msg_id, queue, business_key, first_reason, reason, attempt, state,"
-	    " state_at, copy_created_us, copy_hash, copy_failed_at, order_hash, parked_at) VALUES ");
+	    " state_at, copy_created_us, copy_hash, copy_type_hash, copy_failed_at, order_hash, parked_at) VALUES ");
 
 	for (size_t i = 0; i < count; i++) {
 		relmq__buf_adds(&sql, i > 0 ? "," : "");
@@ -76,7 +83,8 @@ relmq_code relmq__failure_write(relmq__db *db, const relmq__failure *failures, s
 	    " ON DUPLICATE KEY UPDATE failures = failures + 1, failed_at = NOW(6), queue = VALUES(queue),"
 	    " business_key = VALUES(business_key), reason = VALUES(reason), attempt = VALUES(attempt),"
 	    " state = VALUES(state), state_at = VALUES(state_at), copy_created_us = VALUES(copy_created_us),"
-	    " copy_hash = VALUES(copy_hash), copy_failed_at = NOW(6), " BEGIN_WATCH);
+	    " copy_hash = VALUES(copy_hash), copy_type_hash = VALUES(copy_type_hash), copy_failed_at = NOW(6),"
+	    " " BEGIN_WATCH);
 
 	relmq_code code = relmq__db_run_short_wait(db, &sql, NULL, err);
 	relmq__buf_free(&sql);
@@ -94,10 +102,10 @@ void relmq__failure_add_moved(relmq__buf *rows, const relmq__failure *f)
 	else
 		relmq__sql_addf(rows, "((SELECT NULLIF(inbox, '') FROM relmq_layout WHERE queue = %s:bytes)", f->queue);
 
-	relmq__sql_addf(rows, ",%.*s:bytes,%s:bytes,%.*s:bytes,%s:text,%s:text,%u,0,%d,%lld,%llu,NOW(6)",
-	    RELMQ__BYTES(f->id), f->queue, f->key.len <= SHORT_MAX ? (int) f->key.len : 0, (const char *) f->key.bytes,
-	    f->reason, f->reason, f->attempt, (int) f->state, (long long) f->created_us,
-	    (unsigned long long) f->payload_hash);
+	relmq__sql_addf(rows, ",%.*s:bytes,%s:bytes,%.*s:bytes,%s:text,%s:text,%u,0,%d", RELMQ__BYTES(f->id), f->queue,
+	    f->key.len <= SHORT_MAX ? (int) f->key.len : 0, (const char *) f->key.bytes, f->reason, f->reason,
+	    f->attempt, (int) f->state);
+	add_copy(rows, f);
 	add_watch(rows, f);
 	relmq__buf_add(rows, "", 1);
 }
@@ -109,7 +117,7 @@ static void add_parked_again(relmq__buf *sql)
 	    "state_at = IF(state = %d OR state = VALUES(state) AND queue = VALUES(queue), state_at, NOW(6)),"
 	    " state = IF(state = %d, state, VALUES(state)), queue = VALUES(queue),"
 	    " copy_created_us = VALUES(copy_created_us), copy_hash = VALUES(copy_hash), copy_failed_at = failed_at,"
-	    " " BEGIN_WATCH,
+	    " copy_type_hash = VALUES(copy_type_hash), " BEGIN_WATCH,
 	    RELMQ__FAILURE_DONE, RELMQ__FAILURE_DONE);
 }
 
@@ -122,7 +130,8 @@ relmq_code relmq__failure_write_moved(
 		relmq__buf_reset(&sql);
 		relmq__buf_adds(&sql,
 		    "INSERT INTO message_failure (consumer, msg_id, queue, business_key, first_reason, reason, attempt,"
-		    " failures, state, copy_created_us, copy_hash, copy_failed_at, order_hash, parked_at) VALUES ");
+		    " failures, state, copy_created_us, copy_hash, copy_type_hash, copy_failed_at, order_hash, parked_at)"
+		    " VALUES ");
 		for (size_t first = at; at < rows->len && at - first < STATEMENT_BYTES;
 		     at += strlen(rows->data + at) + 1)
 			relmq__buf_addf(&sql, "%s%s", at > first ? "," : "", rows->data + at);
@@ -155,7 +164,8 @@ relmq_code relmq__failure_read_waiting(
 	relmq__buf sql = { 0 };
 	relmq__failure_begin_select(db, &sql);
 	relmq__list_join(&sql,
-	    " j.n, f.copy_created_us, f.copy_hash, IF(j.in_table = 0 AND " ARRIVED ", f.queue, NULL), "
+	    " j.n, f.copy_created_us, f.copy_hash, f.copy_type_hash, IF(j.in_table = 0 AND " ARRIVED
+	    ", f.queue, NULL), "
 	    "IF(" IS_DROPPED ", " RELMQ__TIMESTAMP_US("f.state_at") ", NULL), f.queue FROM",
 	    ids, "n INT, id VARCHAR(510), in_table INT",
 	    " STRAIGHT_JOIN message_failure f FORCE INDEX (PRIMARY) ON f.msg_id = UNHEX(j.id)");

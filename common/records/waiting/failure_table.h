@@ -40,6 +40,7 @@ typedef struct relmq__failure {
 	int64_t delay_ms;       /* until the next attempt; 0 for a parked message */
 	int64_t created_us;     /* tells this copy of the message from others; 0: not known */
 	uint64_t payload_hash;  /* 0: not known */
+	uint32_t type_hash;     /* 0: the message has no type */
 	uint64_t order_hash;    /* not 0: the message is parked now, and its key is watched: see overtaking.h */
 	unsigned parked_before; /* with order_hash: how many messages the same transaction has parked before */
 	bool is_replay;         /* it was parked before this failure */
@@ -84,10 +85,10 @@ void relmq__failure_add_moved(relmq__buf *rows, const relmq__failure *f);
 /** Appends the word SELECT, for a statement that waits at most a second for a locked table. */
 void relmq__failure_begin_select(const relmq__db *db, relmq__buf *sql);
 /** Reads which copy has failed last, for each id in `ids` whose failed copy is parked, still awaits its retry, or was
- *  dropped. `ids` is a list (db/list.h) of a number, an id, and 1 if only a row of
- *  message_parked counts. Each result row has the number, created_us, payload_hash, the work queue if its parking queue
- *  should have the copy by now or else NULL, the time of its drop or else NULL, and its work queue. Waits at most a
- *  second for a locked table. */
+ *  dropped. `ids` is a list (db/list.h) of a number, an id, and 1 if only a row of message_parked counts. Each result
+ *  row has the number, created_us, payload_hash, type_hash, the work queue if its parking queue should have the copy by
+ *  now or else NULL, the time of its drop or else NULL, and its work queue. Waits at most a second for a locked
+ *  table. */
 [[nodiscard]] relmq_code relmq__failure_read_waiting(
     relmq__db *db, const char *consumer, const relmq__buf *ids, bool any_in_table, MYSQL_RES **rows, relmq__error *err);
 /** Reads whether the message has a row, in any state. Waits at most a second for a locked table. */

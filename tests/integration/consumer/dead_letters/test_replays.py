@@ -280,6 +280,13 @@ class Watching(NoBroker, Replays):
         self.consumer()
         self.until_sql(EFFECTS, "v1,v2")
 
+    def test_another_type_is_no_copy_of_a_parked_message(self):
+        self.begin()
+        self.run_each(bad("a"))
+        self.mend()
+        self.write(bad("a"), bad("a") | {"type": "cancelled"})
+        self.until_sql("SELECT step FROM effects", "cancelled")
+
     def test_a_flag_counts_for_one_replay(self):
         self.begin()
         self.run_each(bad("v3"), good("v4"))

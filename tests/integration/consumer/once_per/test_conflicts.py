@@ -97,6 +97,28 @@ class AnyHandler:
         self.until_sql("SELECT COUNT(*) FROM message_deferred", 0)
         self.assertRegex(*self.until_parked(1), "^a/conflict-")
 
+    def test_another_type_under_a_finished_id_is_parked(self):
+        self.begin(once_per=None)
+        self.run_each(refund("a", 10))
+        self.write(*[refund("a", 10) | {"type": "cancelled"}] * 2, refund("a", 10))
+        [reason] = self.until_parked(1).values()
+        self.assertIn("conflict with message a, which had the same id and another", reason)
+
+        self.replay("--force")
+        self.until_sql("SELECT GROUP_CONCAT(step ORDER BY seq) FROM effects", "placed,cancelled")
+
+    def test_another_type_is_no_copy_of_a_message_that_waits(self):
+        self.begin(once_per=None, max_attempts=2, tiers=["1h"])
+        self.write(refund("a", 10, gate="missing"))
+        self.until_sql("SELECT SUM(attempts), SUM(starts) FROM message_deferred", "1 0")
+        self.write(refund("a", 10, gate="missing") | {"type": "cancelled"})
+        self.until_sql("SELECT COUNT(*) FROM message_deferred", 2)
+
+        self.sql("INSERT INTO gates VALUES ('missing')")
+        self.call("relmq", "waiting", "retry", "--all", "--yes")
+        self.assertRegex(*self.until_parked(1), "^a/conflict-")
+        self.assertEqual(self.sql("SELECT step FROM effects"), "placed")
+
     def test_a_kill_after_a_conflict_is_parked_neither_loses_nor_doubles_it(self):
         doomed = self.begin(once_per=None)
         self.run_each(refund("a", 10))
