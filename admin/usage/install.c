@@ -26,6 +26,7 @@ const relmq__option relmq__usage_setup_options[] = {
 	    .help = "send the outbox to this file's virtual host; the relays of any other stop sending" },
 	{ "--take-queues", .help = "move the queues to this database, although another one has consumed them" },
 	{ "--share-queues", .help = "let any database consume the queues" },
+	{ "--share-name", .help = "for a rename: let a new queue have the `name` of another queue" },
 	{ "--print", "WHAT",
 	    .help =
 	        "change nothing; sql: print the statements that the database lacks; definitions: print policies and "

@@ -173,13 +173,18 @@ static relmq_code declare_on_broker(
 	return code;
 }
 
-static relmq_code add_queue_row(relmq__db *db, const relmq__consumer_settings *c, const char *queue, relmq__error *err)
+static relmq_code add_queue_row(relmq__db *db, const relmq__queue_rows *rows, const relmq__consumer_settings *c,
+    const char *queue, relmq__error *err)
 {
 	const relmq__consumer_queue *entry = NULL;
 	for (size_t i = 0; i < c->queue_count; i++)
 		if (strcmp(c->queues[i].queue, queue) == 0)
 			entry = &c->queues[i];
-	relmq_code code = relmq__queue_row_add_named(db, queue, entry != NULL ? entry->name : queue, err);
+
+	const char *name = entry != NULL ? entry->name : queue;
+	relmq_code code = relmq__queue_rows_check_sharing(rows, queue, name, err);
+	if (code == RELMQ_OK)
+		code = relmq__queue_row_add_named(db, queue, name, err);
 	return code == RELMQ_OK && entry != NULL ? relmq__queue_row_set_key_from(db, entry, err) : code;
 }
 
@@ -190,21 +195,25 @@ static relmq_code declare_in_tables(
 {
 	relmq__db db;
 	relmq__bindings bindings = { 0 };
+	relmq__queue_rows rows = { 0 };
 
 	relmq_code code = relmq__db_open_any(&db, &s->mysql, LOCK_WAIT_S, true, err);
 	if (code == RELMQ_OK)
 		code = relmq__broker_row_require_none(&db, err);
 	if (code == RELMQ_OK)
 		code = relmq__bindings_read(&db, s, &bindings, err);
+	if (code == RELMQ_OK)
+		code = relmq__queue_rows_read(&db, &rows, err);
 
 	for (size_t i = 0; i < count && code == RELMQ_OK; i++) {
-		code = add_queue_row(&db, &s->consumer, queues[i].queue, err);
+		code = add_queue_row(&db, &rows, &s->consumer, queues[i].queue, err);
 		for (size_t n = 0; n < bindings.count && code == RELMQ_OK; n++)
 			if (bindings.all[n].configured && !bindings.all[n].recorded &&
 			    strcmp(bindings.all[n].queue, queues[i].queue) == 0)
 				code = relmq__binding_add(&db, &bindings.all[n], true, err);
 	}
 
+	relmq__queue_rows_free(&rows);
 	relmq__bindings_free(&bindings);
 	relmq__db_close(&db);
 	return code;

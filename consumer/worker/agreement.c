@@ -177,6 +177,8 @@ static relmq_code run_step(relmq__agreement_step *s, const relmq__queue_rows *ro
 	s->health = relmq__breaker_health(&s->q->breaker);
 
 	relmq_code code = s->a->round == 0 ? relmq__agreement_check_name(s, err) : RELMQ_OK;
+	if (code == RELMQ_OK && s->a->round == 0)
+		code = relmq__queue_rows_check_sharing(rows, s->q->settings->queue, s->q->consumer, err);
 	if (code != RELMQ_OK)
 		return code;
 

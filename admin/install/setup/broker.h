@@ -16,6 +16,7 @@ typedef struct relmq__setup {
 	const relmq__settings *settings;
 	relmq__dlx_queue *ladders; /* a copy of dlx.queues, whose `partitions` are raised to those that exist */
 	bool dry_run, force, prune, binds_now, moves_outbox;
+	bool shares_name; /* a new queue may have another queue's name in the inbox */
 	relmq__home_wish wish;
 	relmq__home *homes;                  /* for each entry of consumer.queues */
 	bool is_made[2 * RELMQ__QUEUES_MAX]; /* for each of `ladders`: this run has made the work queue in RabbitMQ */

@@ -45,6 +45,8 @@ static const char *misuse_in(const relmq__args *a, mode m)
 		return "--print changes nothing, and takes neither --dry-run nor --force";
 	if (m != SET_UP && (relmq__args_has(a, "--prune") || relmq__args_has(a, "--bind-now")))
 		return "--print changes nothing, and does not take --prune or --bind-now";
+	if (m != SET_UP && relmq__args_has(a, "--share-name"))
+		return "--print changes nothing, and does not take --share-name";
 	if (m != SET_UP && relmq__args_has(a, "--move-outbox"))
 		return "--print changes nothing, and does not take --move-outbox";
 	if ((m != SET_UP) + relmq__args_has(a, "--take-queues") + relmq__args_has(a, "--share-queues") > 1)
@@ -346,6 +348,7 @@ int relmq__admin_setup(const relmq__settings *s, const relmq__args *a)
 		.prune = relmq__args_has(a, "--prune"),
 		.binds_now = relmq__args_has(a, "--bind-now"),
 		.moves_outbox = relmq__args_has(a, "--move-outbox"),
+		.shares_name = relmq__args_has(a, "--share-name"),
 		.wish = RELMQ__HOME_KEEP,
 		.homes = calloc(s->consumer.queue_count + 1, sizeof(relmq__home)),
 		.cluster.nodes = (size_t) relmq__args_number(a, "--nodes", 0) };

@@ -67,7 +67,9 @@ relmq_code relmq__setup_check_names(relmq__setup *setup, relmq__error *err)
 
 	for (const relmq__consumer_queue *q = c->queues; code == RELMQ_OK && q < c->queues + c->queue_count; q++) {
 		const relmq__queue_row *row = relmq__queue_rows_find(&rows, q->queue);
-		if (row == NULL)
+		if (!setup->shares_name)
+			code = relmq__queue_rows_check_sharing(&rows, q->queue, q->name, err);
+		if (code != RELMQ_OK || row == NULL)
 			continue;
 
 		bool has_vhost = row->vhost[0] != '\0' && s->broker != RELMQ__BROKER_NONE;

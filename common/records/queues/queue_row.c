@@ -103,6 +103,24 @@ relmq_code relmq__queue_row_check_name(const relmq__queue_row *row, const char *
 	    row->queue, row->inbox);
 }
 
+relmq_code relmq__queue_rows_check_sharing(
+    const relmq__queue_rows *rows, const char *queue, const char *inbox, relmq__error *err)
+{
+	const relmq__queue_row *own = relmq__queue_rows_find(rows, queue);
+	if ((own != NULL && own->inbox[0] != '\0') || strcmp(queue, inbox) == 0)
+		return RELMQ_OK;
+
+	for (size_t i = 0; i < rows->count; i++) {
+		const relmq__queue_row *other = &rows->all[i];
+		if (strcmp(other->inbox, inbox) == 0 && strcmp(other->queue, inbox) != 0)
+			return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+			    "queue %s: queue %s has the \"name\" %s too, so each would skip the other's ids: give it its own"
+			    " name, or if this is a rename, run `relmq setup --share-name`",
+			    queue, other->queue, inbox);
+	}
+	return RELMQ_OK;
+}
+
 void relmq__queue_rows_free(relmq__queue_rows *rows)
 {
 	free(rows->all);

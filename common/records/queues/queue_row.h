@@ -48,6 +48,10 @@ const char *relmq__queue_rows_sharer(const relmq__queue_rows *rows, const char *
 /** A recorded name in the inbox never changes: the queue would forget its ids, and leave its waiting messages behind.
  *  @retval RELMQ_ECONFIG with RELMQ_F_FATAL: the row has another name than `inbox` */
 [[nodiscard]] relmq_code relmq__queue_row_check_name(const relmq__queue_row *row, const char *inbox, relmq__error *err);
+/** Refuses a name in the inbox that another queue has, unless `queue` has it already, or one of the two queues is
+ *  called by that name, which shows a rename or its rollback. @retval RELMQ_ECONFIG with RELMQ_F_FATAL */
+[[nodiscard]] relmq_code relmq__queue_rows_check_sharing(
+    const relmq__queue_rows *rows, const char *queue, const char *inbox, relmq__error *err);
 void relmq__queue_rows_free(relmq__queue_rows *rows);
 
 #endif

@@ -315,7 +315,8 @@ class EarlierNames(Subscribers):
     def give_name(self, queue, name):
         """Each queue has a file of its own, because one file cannot give two queues the same name."""
         self.store_new_name(queue, name)
-        self.queues({"queue": queue, "name": name, "handler": NOTE})
+        self.configure(consumer={"queues": [{"queue": queue, "name": name, "handler": NOTE}]}, dlx={"queues": []})
+        self.relmq("setup", "--share-name")
         self.consume_until(f"relmq_layout WHERE queue = '{queue}' AND inbox = '{name}'", 1)
 
     def change_name(self):

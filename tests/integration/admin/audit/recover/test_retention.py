@@ -2,7 +2,7 @@
 
 from tests.rig import stack
 
-from .shop import Shop
+from .shop import HANDLER, Shop
 
 DAYS_AGO = "NOW() - INTERVAL %d DAY"
 OF_0_4_0 = "UPDATE relmq_layout SET inbox_retention_ms = NULL, forgotten_until = NULL"
@@ -150,6 +150,8 @@ class Retention(Shop):
         self.consume("4d", name="shared")
         self.sql("INSERT INTO message_inbox (consumer, msg_id, processed_at)"
                  f" VALUES ('shared', 'a', {DAYS_AGO % 5}), ('shared', 'b', {DAYS_AGO % 3})")
+        self.configure(consumer={"queues": [{"queue": "mails", "name": "shared", "handler": HANDLER}]})
+        self.relmq("setup", "--share-name")
         self.keep("1d", "mails", name="shared")
         self.consume_until("message_inbox WHERE msg_id = 'a'", 0)
         self.assertEqual(self.sql("SELECT msg_id FROM message_inbox"), "b")

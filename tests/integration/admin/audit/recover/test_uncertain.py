@@ -64,7 +64,7 @@ class Uncertain(Shop):
             self.addCleanup(services[queue].close)
             entry = {"queue": queue, "name": "app", "handler": services[queue].handler()}
             files[queue] = {"consumer": {"queues": [entry]}}
-            said = self.call("relmq", "setup", config=files[queue])
+            said = self.call("relmq", "setup", "--share-name", config=files[queue])
             self.assertEqual('queue billing has the same "name", app' in said, queue == "mail", said)
             consumers[queue] = self.start("relmq-consumer", config=files[queue], fail="agreement.round_ms=200")
             self.until_logged(consumers[queue], "consuming")

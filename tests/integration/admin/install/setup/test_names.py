@@ -43,6 +43,16 @@ class WithBroker(Case):
         self.consume(consumer("sales", name="orders"))
         self.assertEqual(self.sql("SELECT queue, inbox FROM relmq_layout ORDER BY 1"), "orders orders\nsales orders")
 
+    def test_a_second_queue_gets_another_queues_name_only_for_a_rename(self):
+        self.consume(consumer("billing", name="app"))
+        mail, refusal = consumer("mail", name="app"), 'queue billing has the "name" app too'
+        self.assertIn(refusal, self.call("relmq", "setup", config=mail, status=1))
+        self.call("relmq-test-declare", config=mail, status=0 if "rabbitmq" in self.servers else 1)
+        self.assertIn(refusal, self.call("relmq-consumer", config=mail, status=2))
+
+        self.call("relmq", "setup", "--share-name", config=mail)
+        self.consume(mail)
+
     def test_a_retired_queue_can_be_made_anew_under_another_name(self):
         self.consume(consumer("orders", name="ordres"))
         self.call("relmq", "queue", "retire", "orders", "--yes")
