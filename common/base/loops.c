@@ -15,10 +15,11 @@ typedef struct loop {
 	bool is_main;
 	atomic_uint steps;
 	_Atomic int64_t wait_ms;
-	atomic_bool unwatched;
+	_Atomic int64_t unwatched_ms; /* the bound of the present suspension; 0: the thread is watched */
+	atomic_uint suspensions;
 	/* The members below are guarded by `lock`. */
-	unsigned seen_steps;
-	int64_t quiet_ms;
+	unsigned seen_steps, seen_suspensions;
+	int64_t quiet_ms, suspended_ms;
 	LIST_ENTRY(loop) link;
 } loop;
 
@@ -84,10 +85,19 @@ void relmq__loop_turn(void)
 	RELMQ_FAIL_POINT(self.name);
 }
 
-void relmq__loop_unwatched(bool unwatched)
+/* `suspensions` is stored first, so that a new bound is never compared with the time of an earlier suspension. */
+void relmq__loop_unwatched_for(int64_t ms)
 {
 	relmq__loop_resume();
-	atomic_store_explicit(&self.unwatched, unwatched, memory_order_release);
+
+	unsigned suspensions = atomic_load_explicit(&self.suspensions, memory_order_relaxed);
+	atomic_store_explicit(&self.suspensions, suspensions + 1, memory_order_relaxed);
+	atomic_store_explicit(&self.unwatched_ms, ms, memory_order_release);
+}
+
+void relmq__loop_unwatched(bool unwatched)
+{
+	relmq__loop_unwatched_for(unwatched ? INT64_MAX : 0);
 }
 
 void relmq__loops_enable(void)
@@ -106,13 +116,19 @@ const char *relmq__loops_find_hung(int64_t passed_ms, int64_t grace_ms)
 	(void) pthread_mutex_lock(&lock);
 
 	for (loop *l = LIST_FIRST(&loops); l != NULL; l = LIST_NEXT(l, link)) {
-		bool unwatched = l->unwatched;
+		int64_t unwatched_ms = l->unwatched_ms;
+		unsigned suspensions = l->suspensions;
 		int64_t wait_ms = l->wait_ms;
 		unsigned steps = l->steps;
 
-		l->quiet_ms = unwatched || steps != l->seen_steps ? 0 : l->quiet_ms + passed_ms;
+		l->quiet_ms = unwatched_ms > 0 || steps != l->seen_steps ? 0 : l->quiet_ms + passed_ms;
 		l->seen_steps = steps;
 		if (l->quiet_ms > wait_ms + grace_ms)
+			hung = l->name;
+
+		l->suspended_ms = suspensions != l->seen_suspensions ? 0 : l->suspended_ms + passed_ms;
+		l->seen_suspensions = suspensions;
+		if (unwatched_ms > 0 && l->suspended_ms - grace_ms > unwatched_ms)
 			hung = l->name;
 	}
 

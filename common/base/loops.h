@@ -23,6 +23,8 @@ void relmq__loop_wait_for_server(int64_t timeout_ms);
 void relmq__loop_resume(void);
 /** Suspends or resumes the watching of this thread, around a handler's call or a wait for another thread. */
 void relmq__loop_unwatched(bool unwatched);
+/** Suspends the watching for at most `ms`. The thread then counts as hung, whatever it does, until it resumes. */
+void relmq__loop_unwatched_for(int64_t ms);
 
 typedef enum relmq__main_loop { RELMQ__LOOP_NOT_BEGUN, RELMQ__LOOP_RUNS, RELMQ__LOOP_ENDED } relmq__main_loop;
 

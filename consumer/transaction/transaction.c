@@ -134,7 +134,13 @@ static void release(relmq__transaction *t, relmq_code code, const relmq__error *
 
 static void enter_handler(relmq__transaction *t)
 {
-	relmq__loop_unwatched(true);
+	/* Only the end of the process stops a C handler that never returns. Each statement of a `sql` handler is cut. */
+	enum { HUNG_FACTOR = 10 };
+	if (t->queue->handler->ops->runs_user_code)
+		relmq__loop_unwatched_for(HUNG_FACTOR * t->steps.limit.ms);
+	else
+		relmq__loop_unwatched(true);
+
 	relmq__timeout_begin(t->db, t->steps.limit);
 }
 

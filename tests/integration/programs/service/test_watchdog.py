@@ -2,6 +2,8 @@
 
 import signal
 
+from tests.rig import BUILD
+
 from .manager import CONNECTED, CONSUMER, DAEMONS, FED, RELAY, RUN, SERVE, WATCH, Managed
 
 FEEDS = 30  # take three seconds at least; a thread hangs after two
@@ -82,3 +84,15 @@ class Hanging(Installed):
                   (SERVE, "alerts", "alerts.written"), (WATCH, "watch"))
         self.hang((RELAY, "wire"), (CONSUMER, "receiver"), (CONSUMER, "failure publisher"), (CONSUMER, "key scheduler"),
                   (SERVE, "serve"), (SERVE, "inspector"), (SERVE, "watcher"), (RUN, "store"), (RUN, "receiver"))
+
+    def test_in_a_c_handler(self):
+        self.sql("CREATE TABLE effects (id BLOB, `key` BLOB, body BLOB, attempt INT);"
+                 "UPDATE message_outbox SET payload = 'sleep:600000'")
+        handler = {"kind": "plugin", "path": str(BUILD / "tests/test_plugin.so")}
+        self.configure(consumer={"queues": [{"queue": "orders", "handler": handler, "handler_timeout": "200ms"}]})
+        relay, consumer = self.supervise(RELAY), self.supervise(CONSUMER)
+        self.shows(consumer, 'the thread "worker" hangs')
+
+        fed = consumer.lines.count(FED)
+        self.are_fed([relay], 5)
+        self.assertEqual(consumer.lines.count(FED), fed)
