@@ -20,8 +20,8 @@ static inline bool relmq__expiration_has_passed(const relmq_delivery *d)
 	return d->worker.expires_ms != 0 && relmq__now_ms() >= d->worker.expires_ms;
 }
 
-/** Call before the message is sent to a partition. If it can expire, it takes the time of its arrival along. False: out
- *  of memory. */
+/** Call before a message that can expire is sent to a partition, so that it takes the time of its arrival along. False:
+ *  out of memory. */
 bool relmq__expiration_note_arrival(relmq_delivery *d, int64_t clock_us);
 
 #endif

@@ -197,7 +197,7 @@ static bool address(relmq__queue_router *r, relmq_delivery *d, unsigned partitio
 
 	if (relmq__msg_header(m, RELMQ__H_MARKER) != NULL && !relmq__msg_edit_headers(m, marker, 1, NULL, 0))
 		return false;
-	if (!relmq__expiration_note_arrival(d, relmq__totals_clock_us(r->env->stats)))
+	if (relmq__expiration_applies(d) && !relmq__expiration_note_arrival(d, relmq__totals_clock_us(r->env->stats)))
 		return false;
 	if (!relmq__ladder_to_partition(m, r->name, partition))
 		return false;
