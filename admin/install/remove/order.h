@@ -27,8 +27,9 @@ typedef struct relmq__heir {
  *  failure. */
 [[nodiscard]] relmq_code relmq__heir_read(
     relmq__heir *heir, relmq__remover *r, const relmq__inventory *retired, const relmq__inventory *of_heir);
-/** For relmq__transfer.check. @retval RELMQ_EINVAL a newer message of the same key may have reached the heir */
-[[nodiscard]] relmq_code relmq__heir_check_order(void *heir, const relmq__msg *m, relmq__error *err);
+/** For relmq__transfer.check, with the heir as `arg`.
+ *  @retval RELMQ_EINVAL a newer message of the same key may have reached the heir */
+[[nodiscard]] relmq_code relmq__heir_check_order(void *arg, const relmq__msg *m, relmq__error *err);
 void relmq__heir_free(relmq__heir *heir);
 
 #endif

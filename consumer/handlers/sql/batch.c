@@ -224,7 +224,7 @@ static void use_saved_count(relmq__buf *sql)
 
 		char *call = sql->data + (t.at - sql->data);
 		memset(call, ' ', (size_t) (closing.at + 1 - call));
-		memcpy(call, SAVED_COUNT, strlen(SAVED_COUNT));
+		memcpy(call, SAVED_COUNT, sizeof(SAVED_COUNT) - 1);
 		t = closing;
 	}
 }
