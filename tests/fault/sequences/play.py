@@ -521,8 +521,9 @@ class Play:
             yield ("follow",)
         if is_blocked or any(not self.has_audit or self.model.blows.get(p) == "deletion" for p in self.model.lost()):
             yield ("resend",)
-        for verb in "retry", "replay", "replay-out-of-order", "replay-forced":
-            yield from ((verb, queue) for queue in OWNERS)
+        yield from ((verb, queue) for verb in ("retry", "replay", "replay-out-of-order") for queue in OWNERS)
+        # With on_park, the conflicts of a key are parked one after another.
+        yield from (("replay-forced", queue) for queue, _ in self.model.pairs(Fate.OWED, Fate.PARKED))
 
     def finish(self) -> None:
         """Mends all, and does what status and the manual say. Then nothing may be left."""

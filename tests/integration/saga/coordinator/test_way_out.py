@@ -155,6 +155,7 @@ class WayOut(Shop):
         self.assertEqual(self.headers(), [own] * 4)
 
     def test_a_start_whose_header_cannot_be_handed_on_is_parked(self):
+        manage("DELETE", f"queues/{self.name}/order.saga.parked/contents")  # the other cases share this queue
         self.consumer(config(step("nobody"), done="nobody"))
         for name, value in ("x-trace", "t" * 9000), ("deep", json.loads("[" * 20 + "]" * 20)), ("nul", "a\0b"):
             manage("POST", f"exchanges/{self.name}/amq.default/publish", {

@@ -28,6 +28,7 @@ class Subscribers(Audited):
         relay = None if self.audits else self.start("relmq-publisher")
         self.until_sent()
         if relay is not None:
+            self.until(lambda: "connected to" in relay.log())  # with nothing to send, it may not catch signals yet
             self.stop(relay)
 
     def publish(self, numbers, key="order.placed", exchange="shop", headers="{}"):
