@@ -77,10 +77,10 @@ static relmq_code try_publishing(relmq__parking *p, relmq__error *err)
 	if (code == RELMQ_OK)
 		code = relmq__resend_settle(&r.resend, err);
 
-	bool is_returned = r.resend.refusal.native == AMQP_NO_ROUTE;
-	if (code == RELMQ_OK && !is_returned)
-		code = relmq__fail(
-		    err, RELMQ_EBROKER, 0, "%s", r.stop ? "the broker has an alarm" : "the broker refuses messages");
+	if (r.stop)
+		code = relmq__fail(err, RELMQ_EBROKER, 0, "the broker has an alarm");
+	else if (code == RELMQ_OK && r.resend.refusal.native != AMQP_NO_ROUTE)
+		code = relmq__fail(err, RELMQ_EBROKER, 0, "the broker refuses messages");
 
 	relmq__resend_free(&r.resend);
 	return code;

@@ -120,9 +120,9 @@ class Proxied(Rows, Actions):
     def test_a_renewal_ends_without_a_connection_and_after_ten_refusals(self):
         others, tags = [b"%d" % n for n in range(10)], itertools.count(1)
         self.park_near_the_limit(*others)
-        self.broker.at("confirm.select", cut)
+        self.broker.at("confirm.select", cut, nth=2)  # the first connection only tries whether it can publish
         self.assertIn("parking it again failed", self.dlx("list", fail=AS_4))
-        self.broker.at("basic.publish", times=11,
+        self.broker.at("basic.publish", nth=2, times=11,
                        action=lambda link: link.answer(method_frame(1, struct.pack(">HHQB", 60, 120, next(tags), 0))))
         self.assertIn("did not take it", self.dlx("list", fail=AS_4))
         self.assertEqual(next(tags), 11)
@@ -131,9 +131,15 @@ class Proxied(Rows, Actions):
     def test_an_alarm_ends_a_renewal_and_only_the_confirmed_message_is_acked(self):
         for others, said in ([], "1 message(s) were parked again"), ([b"b"], "failed: the broker has an alarm"):
             self.park_near_the_limit(*others)
-            self.broker.at("basic.publish", alarm_with_the_confirm)
+            self.broker.at("basic.publish", alarm_with_the_confirm, nth=2)
             self.assertIn(said, self.dlx("list", fail=AS_4))
             self.still_parked(b"a", *others)
+
+    def test_a_queue_that_may_have_a_limit_is_not_read_during_an_alarm(self):
+        self.park_near_the_limit()
+        self.broker.at("basic.publish", alarm)
+        self.assertIn("cannot be reset (the broker has an alarm)", self.dlx("list", fail=AS_4, status=1))
+        self.still_parked(b"a")
 
     # The page
 

@@ -109,7 +109,7 @@ class Running(Managed):
         self.assertNotIn("consumer/", daemon.log())
 
     def test_a_consumer_that_fails_ends_the_relay_cleanly(self):
-        self.sql("DROP TABLE shipments")
+        self.sql("ALTER TABLE shipments ENGINE = MyISAM")  # the handler is refused
         daemon = self.supervise(RUN)
         self.assertEqual(daemon.wait(SOON_S), 2)
         daemon.hang_up()
