@@ -14,7 +14,7 @@ OWN_VERSION = r"^0\.(version|additions\.known)$"
 # Members that have an upgrade step instead: a queue's retry tiers in status, and its key `retry`. The manual never
 # showed the last one.
 GONE = r"\bqueues\.\d+\.(tiers(\.\d+\.(queue|ready))?|retry)$|\bbacklog_until_ms$"
-GONE += r"|\breport\.((total|recent)\.ids_reused|(reuse|other_payload)(\.\w+)?)$"
+GONE += r"|\breport\.((total|recent)\.ids_reused|(reuse|other_payload|former_credentials)(\.\w+)?)$"
 SLOW_LEADER = "did not answer within 250 ms"  # status on a busy machine: the queue's counts are not known
 
 
@@ -57,6 +57,8 @@ class Comparing:
             if re.search(GONE, ".".join(map(str, path))):
                 continue
             self.assertTrue(path in have, f"{path}, which was {value!r}, is gone")
+            if path[-1:] == ("time_zone",) and (value, have[path]) == ("UTC", ""):
+                continue  # a queue without the key, which is now UTC only on a server in UTC
             if not re.search(varying, ".".join(map(str, path))):
                 self.assertEqual(ageless(have[path]), ageless(value), path)
             elif value is not None and have[path] is not None:

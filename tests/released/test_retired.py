@@ -1,6 +1,6 @@
 """The release retires a queue, and today's `relmq resend` knows from relmq_retired what became of its messages."""
 
-from .old_and_new import NEW, OLD
+from .old_and_new import NEW, OLD, VERSION
 from .subscribers import Subscribers, subscriber
 
 
@@ -26,8 +26,9 @@ class Retired(Subscribers):
         self.upgrade()
         self.start(NEW / "relmq-publisher")
         self.start(NEW / "relmq-consumer")
-        self.until(lambda: "m4" in self.call("relmq", "parked", "list"))  # the release has marked it as a replay
-        self.call("relmq", "parked", "replay", "--yes", "--out-of-order")
+        if VERSION >= (0, 7):  # the release has marked it as a replay, and its inbox has the key of m1
+            self.until(lambda: "m4" in self.call("relmq", "parked", "list"))
+            self.call("relmq", "parked", "replay", "--yes", "--out-of-order")
         self.until_effects("sales", [4])
         self.assertIn("sends 2 message(s) again", self.resend(NEW, "--queue", "sales"))
         self.until_effects("sales", [4, 2, 3])
