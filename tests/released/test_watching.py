@@ -13,7 +13,8 @@ CHECK = {"name": "c", "grace": "0s", "expected": {"sql": "SELECT 1"}, "found": {
 PATHS = ["/", "/trace?id=a", "/trace?key=a", "/metrics", "/health", "/unknown", "/queue?name=work",
          "/queue?name=unknown", "/style.css", "/live.js"]
 GONE = {f'relmq_problem{{problem="{name}",subject="{subject}"}}'
-        for name, subject in (("priority-overtakes", ""), ("ids-reused", "work"), ("ids-reused", "s"))}
+        for name, subject in (("priority-overtakes", ""), ("ids-reused", "work"), ("ids-reused", "s"),
+                              ("former-credentials", "work"), ("former-credentials", "s"))}
 SAGA = {"name": "s", "queue": "s", "steps": [{"name": "a", "command": "work", "optional": True}]}
 
 
