@@ -1,6 +1,6 @@
 """The release retires a queue, and today's `relmq resend` knows from relmq_retired what became of its messages."""
 
-from .old_and_new import NEW, OLD, VERSION
+from .old_and_new import NEW, OLD
 from .subscribers import Subscribers, subscriber
 
 
@@ -26,9 +26,10 @@ class Retired(Subscribers):
         self.upgrade()
         self.start(NEW / "relmq-publisher")
         self.start(NEW / "relmq-consumer")
-        if VERSION >= (0, 7):  # the release has marked it as a replay, and its inbox has the key of m1
-            self.until(lambda: "m4" in self.call("relmq", "parked", "list"))
-            self.call("relmq", "parked", "replay", "--yes", "--out-of-order")
+
+        # The release has marked m4 as a replay. It is parked if m1 took effect in the second in which m4 was written.
+        self.until(lambda: self.call("relmq", "parked", "replay", "--yes", "--out-of-order")
+                   and self.sql("SELECT 1 FROM message_inbox WHERE msg_id = 'm4' AND state = 1"))
         self.until_effects("sales", [4])
         self.assertIn("sends 2 message(s) again", self.resend(NEW, "--queue", "sales"))
         self.until_effects("sales", [4, 2, 3])
