@@ -6,13 +6,13 @@
 
 #include "base/error.h"
 #include "base/fit.h"
-#include "base/hash.h"
 #include "consumer/api/local_delivery.h"
 #include "consumer/delivery/conflict.h"
 #include "consumer/delivery/emit.h"
 #include "consumer/delivery/saga_answer.h"
 #include "consumer/handlers/factory.h"
 #include "consumer/handlers/sql/sql.h"
+#include "consumer/inbox/hashes.h"
 #include "consumer/inbox/inbox.h"
 #include "consumer/transaction/handler_session.h"
 #include "consumer/transaction/step.h"
@@ -269,8 +269,8 @@ static relmq_code run_with_database(relmq__trial *t, relmq_delivery *d, relmq__t
 		code = ask_inbox(t, d, &is_done, err);
 	if (is_done && relmq__conflict_reuses_id(d))
 		relmq__trial_say(
-		    "note: the inbox has this id as done, with another payload, so a consumer would park the"
-		    " message as a conflict");
+		    "note: the inbox has this id as done, with another payload or type, so a consumer would"
+		    " park the message as a conflict");
 	else if (is_done)
 		relmq__trial_say(
 		    "note: the inbox has this id as done, so a consumer would drop the message as a duplicate");
@@ -341,7 +341,7 @@ static relmq_code deliver(
 
 	relmq__identity_give(&t->queue.identity, d);
 	relmq__work_queue_assign(&t->queue, d);
-	d->inbox.payload_hash = relmq__payload_hash(d->msg->body.bytes, d->msg->body.len);
+	relmq__hashes_set(d);
 
 	relmq__trial_say("message %s, for the %s handler of queue %s",
 	    relmq__delivery_id_bytes(d).len > 0 ? relmq_delivery_id(d) : "without an id", kinds[kind_of(t)], d->queue);

@@ -219,6 +219,12 @@ class Try(ByHttp, Orders):
         self.assertEqual(self.number("SELECT COUNT(*) FROM calls"), 2)
         self.assertIn("Idempotency-Key: b\n", self.attempt(43))
 
+    def test_a_known_id_with_another_type_is_a_conflict(self):
+        self.use(once_per=None, compare=None)
+        self.consumer()
+        self.run_each(message("a", 42, step="cancelled"))
+        self.assertIn("would park the message as a conflict", self.attempt(42, "--id", "a", "--call", status=1))
+
     def test_a_parked_message_has_the_key_of_its_replay_and_is_not_called_for_another_order(self):
         self.use()
         self.consumer()
