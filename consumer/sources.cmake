@@ -70,6 +70,7 @@ list(APPEND relmq_library_sources
     consumer/receive/presence.c
     consumer/receive/rotation.c
     consumer/receive/sides.c
+    consumer/receive/sole.c
     consumer/receive/spread.c
     consumer/receive/subscriptions.c
     consumer/receive/unacked.c

@@ -144,9 +144,12 @@ static relmq_code consume_queue(relmq__channel *c, unsigned index, relmq__error 
 	const relmq__work_queue *q = &r->env->queues[index];
 	relmq_code code = RELMQ_OK;
 
-	r->by_queue[index].waits = relmq__work_queue_must_wait(q);
+	relmq__db turn = { 0 };
+	r->by_queue[index].waits =
+	    relmq__work_queue_must_wait(q) || !relmq__sole_may_subscribe(&r->presence, index, &turn);
 	if (!r->by_queue[index].waits)
 		code = consume(c, index, q->settings->queue, r->by_queue[index].prefetch, err);
+	relmq__sole_end_turn(&turn);
 
 	r->presence.last_delivery_ms[index] = relmq__now_ms();
 	note_consumed(r, index, code == RELMQ_OK);

@@ -26,6 +26,13 @@ typedef struct relmq__home_check {
 	bool is_denied;  /* the last check has lacked a right or a column */
 } relmq__home_check;
 
+/* A queue that holds keys, and whose arguments are not relmq's, may lack x-single-active-consumer. */
+typedef struct relmq__sole_check {
+	bool is_needed;
+	bool stands_by; /* the last check has found another consumer */
+	int64_t due_ms;
+} relmq__sole_check;
+
 typedef struct relmq__presence {
 	const relmq__settings *settings;
 	relmq__work_queue *queues;
@@ -33,6 +40,7 @@ typedef struct relmq__presence {
 
 	bool *absent;             /* by index of the queue: it does not exist, or is another database's */
 	relmq__home_check *homes; /* by index of the queue */
+	relmq__sole_check *soles; /* likewise */
 	size_t count;             /* of the queues that are absent */
 	int64_t check_at_ms;
 	int64_t *last_delivery_ms; /* by queue: its last delivery, or when it was subscribed to */
@@ -55,6 +63,14 @@ void relmq__presence_review(relmq__presence *p);
  *  after a queue is deleted and declared again at once, and any node whose member of a quorum queue has crashed. The
  *  receiver cannot tell that from an empty queue. Closing the connection frees the messages. */
 bool relmq__presence_silent(const relmq__presence *p, size_t first, size_t end);
+
+/* --- sole.c ---------------------------------------------------------------------------------- */
+
+/** Whether this process may subscribe to the queue now. `turn` may then hold a lock that keeps other processes from
+ *  doing the same. False: ask again later, as often as you like. */
+bool relmq__sole_may_subscribe(relmq__presence *p, size_t index, relmq__db *turn);
+/** Call after that question and the subscription, whatever the answer was. */
+void relmq__sole_end_turn(relmq__db *turn);
 
 /* --- channel.c ------------------------------------------------------------------------------- */
 

@@ -20,7 +20,15 @@ bool relmq__presence_init(relmq__presence *p, const relmq__settings *s, relmq__w
 	p->absent = calloc(p->queue_count, sizeof(*p->absent));
 	p->last_delivery_ms = calloc(p->queue_count, sizeof(*p->last_delivery_ms));
 	p->homes = calloc(p->queue_count, sizeof(*p->homes));
-	return p->homes != NULL && p->absent != NULL && p->last_delivery_ms != NULL;
+	p->soles = calloc(p->queue_count, sizeof(*p->soles));
+	if (p->soles == NULL || p->homes == NULL || p->absent == NULL || p->last_delivery_ms == NULL)
+		return false;
+
+	/* Nobody has checked the arguments of a foreign queue, and this account may not be allowed to. */
+	for (size_t i = 0; i < count; i++)
+		p->soles[i].is_needed = queues[i].settings->on_retry == RELMQ__RETRY_HOLD_KEY &&
+		    queues[i].dlx != NULL && queues[i].dlx->work_queue == RELMQ__QUEUE_FOREIGN;
+	return true;
 }
 
 void relmq__presence_free(relmq__presence *p)
@@ -32,6 +40,7 @@ void relmq__presence_free(relmq__presence *p)
 		relmq__fallback_end(RELMQ__FALLBACK_UNORDERED_QUEUE, queue);
 	}
 
+	free(p->soles);
 	free(p->homes);
 	free(p->absent);
 	free(p->last_delivery_ms);
@@ -82,9 +91,12 @@ static bool check_arguments(const relmq__presence *p, relmq__work_queue *q, relm
 	atomic_store(&q->parks, parks);
 	code = parks || !(holds || all) ? RELMQ_OK : relmq__ladder_compare_work(c, q->dlx, &err);
 
+	if (code == RELMQ_OK || differs(code, &err))
+		p->soles[q - p->queues].is_needed = !all && code != RELMQ_OK;
+
 	if (!all)
 		note_difference(RELMQ__FALLBACK_UNORDERED_QUEUE, q, code, &err,
-		    "on_retry \"hold_key\" keeps the order of a key only where the queue has a single active consumer");
+		    "the queue may lack x-single-active-consumer, so it is consumed only while it has no other consumer");
 	else if (differs(code, &err) && !p->has_compared)
 		LOG_WARN(
 		    subject, "%s; with a single active consumer, one process works and the others stand by", err.text);
@@ -311,8 +323,7 @@ bool relmq__presence_found(relmq__presence *p, unsigned *index)
 	relmq__conn_close(&conn, code == RELMQ_OK);
 
 	if (found)
-		p->review_at_ms =
-		    relmq__now_ms(); /* compares its arguments, once for all queues that appear together */
+		check_all_arguments(p, *index, *index + 1);
 	else
 		p->check_at_ms = relmq__now_ms() + relmq__jitter_ms(CHECK_MS);
 	return found;

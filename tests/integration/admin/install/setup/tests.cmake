@@ -11,6 +11,7 @@ relmq_python_test(integration.admin_setup_scripts test_scripts SERVERS TIMEOUT 1
 relmq_python_test(integration.admin_sharing test_sharing.Declared SERVERS TIMEOUT 1200)
 relmq_python_test(integration.admin_partitions test_sharing.Running SERVERS TIMEOUT 1200)
 relmq_python_test(integration.admin_names test_names SERVERS)
+relmq_python_test(integration.sole_consumer test_sole_consumer SERVERS)
 relmq_python_test(integration.foreign_quorum test_foreign_quorum SERVERS TIMEOUT 1200)
 relmq_python_test(integration.same_questions test_same_questions SERVERS TIMEOUT 1200)
 relmq_python_test(integration.admin_setup_many_queues test_many_queues SERVERS)
