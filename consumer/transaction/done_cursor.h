@@ -20,6 +20,8 @@ typedef struct relmq__done_cursor {
 	uint64_t txn_token;        /* 0: the handler cannot end a transaction, and its claims are DONE */
 	relmq_delivery **unmarked; /* the first delivery of the batch that is not DONE; its row has the token */
 	bool ended;                /* the handler has ended the transaction, and may have begun another */
+	bool ran_unprotected; /* it has answered DONE outside a transaction, so its last statements are committed */
+	bool has_broken_step; /* a step's function has committed, and the step has not finished */
 } relmq__done_cursor;
 
 /** Adds to the multi-query what must be committed with the effects of ds[0..n): DONE for their ids, and a saga's

@@ -7,7 +7,6 @@
 #include "base/log.h"
 #include "consumer/transaction/transaction.h"
 #include "records/message/reason.h"
-#include "records/message/replay.h"
 #include "spans/context.h"
 
 /* --- telling the operator --------------------------------------------------------------------- */
@@ -25,21 +24,19 @@ static void note_end(relmq__transaction *t, const relmq_delivery *d, const char 
 	        d->queue, how, relmq_delivery_id(d)));
 }
 
-void relmq__transaction_name_repeat(relmq__transaction *t, const relmq_delivery *d, const char *what_happened)
+void relmq__ended_name_repeat(relmq__transaction *t, const relmq_delivery *d, const char *what_happened)
 {
-	bool runs_again = t->queue->handler->ops->runs_user_code || relmq__replay_flags_of(d->msg).force;
-	if (!runs_again) {
-		relmq__tally_ended(t->tally, d, false);
-		LOG_ABOUT(d->msg, d->queue,
-		    LOG_ERROR("worker",
-		        "queue %s: message %s is not run again, because the handler %s: check its effect", d->queue,
-		        relmq_delivery_id(d), what_happened));
-		return;
-	}
-
 	relmq__tally_ended(t->tally, d, true);
 	LOG_ABOUT(d->msg, d->queue,
 	    LOG_ERROR("worker", "queue %s: message %s may take effect twice, because the handler %s: check its effect",
+	        d->queue, relmq_delivery_id(d), what_happened));
+}
+
+void relmq__ended_name_parked(relmq__transaction *t, const relmq_delivery *d, const char *what_happened)
+{
+	relmq__tally_ended(t->tally, d, false);
+	LOG_ABOUT(d->msg, d->queue,
+	    LOG_ERROR("worker", "queue %s: message %s is not run again, because the handler %s: check its effect",
 	        d->queue, relmq_delivery_id(d), what_happened));
 }
 
@@ -56,13 +53,8 @@ static void name_committed_failures(relmq_delivery **ds, size_t done)
 
 /* --- a run that may have had an effect -------------------------------------------------------- */
 
-/* After a `sql` handler has ended its transaction, the message's row keeps the token until a later run is DONE. So
+/* If a handler may have committed a part of the effect, the message's row keeps the token until a later run is DONE. So
  * whichever process claims the id next parks the message, also after a kill. */
-
-bool relmq__ended_forbids_run(const relmq__transaction *t, const relmq_delivery *d)
-{
-	return t->past.has_token && !t->queue->handler->ops->runs_user_code && !relmq__replay_flags_of(d->msg).force;
-}
 
 void relmq__ended_give_reason(relmq_delivery *d)
 {
@@ -70,26 +62,34 @@ void relmq__ended_give_reason(relmq_delivery *d)
 	memcpy(failure, d->reason, sizeof(failure));
 
 	relmq_delivery_reason(d,
-	    "a procedure has ended the transaction, so a part of the effect may be committed; check that, and then"
+	    "the handler has ended the transaction, so a part of the effect may be committed; check that, and then"
 	    " `relmq parked replay --force` runs it again%s%s",
 	    failure[0] != '\0' ? ": " : "", failure);
 }
 
-relmq_code relmq__ended_restore_token(relmq__transaction *t, relmq__error *err)
+/* A batch function runs all its messages at once. */
+static size_t count_running(const relmq__transaction *t, relmq_delivery **ds, size_t n)
 {
-	relmq__inbox_state state;
-	relmq__inbox_key key = relmq__inbox_key_of(*t->cursor.unmarked);
-	key.txn_token = t->cursor.txn_token;
+	return relmq__transaction_has_batch_function(t) ? (size_t) (ds + n - t->cursor.unmarked) : 1;
+}
+
+relmq_code relmq__ended_restore_tokens(relmq__transaction *t, relmq_delivery **ds, size_t n, relmq__error *err)
+{
+	t->past.has_token = true;
 
 	relmq_code code = relmq__db_begin(t->db, err);
-	if (code == RELMQ_OK)
+	for (size_t i = 0; i < count_running(t, ds, n) && code == RELMQ_OK; i++) {
+		relmq__inbox_state state;
+		relmq__inbox_key key = relmq__inbox_key_of(t->cursor.unmarked[i]);
+		key.txn_token = t->cursor.txn_token;
 		code = relmq__inbox_claim_one(t->db, &t->sql, key, &state, err);
+	}
 	return relmq__db_finish(t->db, code, err);
 }
 
 /* --- the handler has failed ------------------------------------------------------------------- */
 
-bool relmq__ended_name_rolled_back(relmq__transaction *t, relmq_delivery **ds, size_t n)
+bool relmq__ended_has_hidden_commit(relmq__transaction *t, relmq_delivery **ds, size_t n)
 {
 	relmq__error ignored = {};
 	relmq_delivery **running = t->cursor.unmarked;
@@ -103,11 +103,17 @@ bool relmq__ended_name_rolled_back(relmq__transaction *t, relmq_delivery **ds, s
 	if (code != RELMQ_OK || with_token > 0)
 		return false;
 
+	/* A C handler that rolls back and fails, or leaves a new transaction open, has usually committed nothing. */
+	bool must_park = !t->queue->handler->ops->runs_user_code || t->cursor.ran_unprotected;
+
 	note_end(t, *running, "rolled back");
-	size_t count = relmq__transaction_has_batch_function(t) ? (size_t) (ds + n - running) : 1;
-	for (size_t i = 0; i < count; i++)
-		relmq__transaction_name_repeat(t, running[i], "rolled back, and may have committed afterwards");
-	return true;
+	for (size_t i = 0; i < count_running(t, ds, n); i++) {
+		if (must_park)
+			relmq__ended_name_parked(t, running[i], "rolled back, and may have committed afterwards");
+		else
+			relmq__ended_name_repeat(t, running[i], "rolled back, and may have committed afterwards");
+	}
+	return must_park;
 }
 
 relmq_code relmq__ended_keep_committed(
@@ -122,16 +128,13 @@ relmq_code relmq__ended_keep_committed(
 	note_end(t, ds[first], "ended");
 	name_committed_failures(ds, first);
 	for (size_t i = first; i < first + with_token; i++) {
-		relmq__transaction_name_repeat(t, ds[i], "committed and then failed");
-		/* Whatever the error was, it must cost an attempt: each further run may commit the effect again. */
-		ds[i]->handler.cause = RELMQ__CAUSED_BY_MESSAGE;
+		relmq__ended_name_parked(t, ds[i], "committed and then failed");
+		ds[i]->handler.cause = RELMQ__CAUSED_BY_MESSAGE; /* whatever the error was, no outage lets it wait */
 	}
 
 	*done = first;
-	if (!t->queue->handler->ops->runs_user_code) {
-		t->past.has_token = true;
-		first += with_token;
-	}
+	t->past.has_token = true;
+	first += with_token;
 	if (first == n)
 		return RELMQ_OK;
 

@@ -71,9 +71,9 @@ relmq_code relmq__transaction_roll_back(
 	*done = 0;
 
 	bool is_usable = restore_session(t, t->queue->handler->ops->runs_user_code, false, &why) == RELMQ_OK;
-	bool has_rolled_back = false;
+	bool has_hidden_commit = false;
 	if (is_usable && code == RELMQ_OK && t->cursor.txn_token != 0)
-		has_rolled_back = relmq__ended_name_rolled_back(t, ds, n);
+		has_hidden_commit = relmq__ended_has_hidden_commit(t, ds, n);
 	roll_back_and_reset(t, code);
 	t->db->class = class;
 
@@ -81,10 +81,8 @@ relmq_code relmq__transaction_roll_back(
 		return code;
 
 	relmq_code kept = relmq__ended_keep_committed(t, ds, n, done, &why);
-	if (kept == RELMQ_OK && has_rolled_back && !t->queue->handler->ops->runs_user_code) {
-		t->past.has_token = true;
-		kept = relmq__ended_restore_token(t, &why);
-	}
+	if (kept == RELMQ_OK && (has_hidden_commit || t->cursor.has_broken_step))
+		kept = relmq__ended_restore_tokens(t, ds, n, &why);
 	if (kept != RELMQ_OK && code == RELMQ_OK) {
 		*err = why;
 		return kept;

@@ -14,6 +14,7 @@
 #include "base/minmax.h"
 #include "consumer/delivery/conflict.h"
 #include "db/last_error.h"
+#include "records/message/replay.h"
 #include "spans/context.h"
 
 enum {
@@ -105,8 +106,11 @@ static void before_handlers(relmq__transaction *t, relmq_delivery **ds, size_t n
  * asked. */
 static relmq_code after_handler(relmq__transaction *t, relmq_verdict verdict, relmq__error *err)
 {
-	if (t->steps.faults.may_repeat)
-		relmq__transaction_name_repeat(t, *t->cursor.unmarked, "committed in a step that did not finish");
+	t->cursor.has_broken_step = t->steps.faults.may_repeat && verdict != RELMQ_DONE;
+	if (t->cursor.has_broken_step)
+		relmq__ended_name_parked(t, *t->cursor.unmarked, "committed in a step that did not finish");
+	else if (t->steps.faults.may_repeat) /* the handler may have run that step again by itself */
+		relmq__ended_name_repeat(t, *t->cursor.unmarked, "committed in a step that did not finish");
 	else if (t->steps.faults.ended)
 		relmq__tally_ended(t->tally, *t->cursor.unmarked, false);
 	t->steps.faults = (relmq__step_faults){ 0 };
@@ -119,7 +123,10 @@ static relmq_code after_handler(relmq__transaction *t, relmq_verdict verdict, re
 	bool is_unsure =
 	    t->queue->handler->ops->runs_user_code && verdict == RELMQ_DONE && mysql_errno(t->db->mysql) != 0;
 	relmq_code code = is_unsure ? relmq__db_runf(t->db, NULL, err, "DO 0") : RELMQ_OK;
-	t->cursor.ended = t->cursor.ended || (code == RELMQ_OK && !relmq__transaction_is_open(t));
+	if (code == RELMQ_OK && !relmq__transaction_is_open(t)) {
+		t->cursor.ended = true;
+		t->cursor.ran_unprotected = verdict == RELMQ_DONE;
+	}
 	return code;
 }
 
@@ -513,7 +520,7 @@ static relmq_code end_single(relmq__transaction *t, relmq_verdict verdict, bool 
 
 	/* This run, or the one before a forced replay, may have committed a part of the effect. */
 	bool has_failed = code == RELMQ_OK && verdict != RELMQ_DONE && !must_repeat;
-	if (has_failed && t->past.has_token && !t->queue->handler->ops->runs_user_code) {
+	if (has_failed && t->past.has_token) {
 		relmq__ended_give_reason(d);
 		verdict = RELMQ_REJECT;
 	}
@@ -540,9 +547,10 @@ static relmq_code end_single(relmq__transaction *t, relmq_verdict verdict, bool 
 
 static relmq_code run_single(relmq__transaction *t, relmq_delivery *d, relmq__error *err)
 {
-	if (t->past.has_token)
-		relmq__transaction_name_repeat(t, d, "committed and was cut off");
-	if (relmq__ended_forbids_run(t, d)) {
+	if (t->past.has_token && relmq__replay_flags_of(d->msg).force) {
+		relmq__ended_name_repeat(t, d, "may have committed before its replay was forced");
+	} else if (t->past.has_token) {
+		relmq__ended_name_parked(t, d, "committed and was cut off");
 		d->reason[0] = '\0';
 		relmq__ended_give_reason(d);
 		relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);

@@ -86,25 +86,24 @@ bool relmq__cause_ends_void_runs(const relmq__transaction *t, relmq_delivery *d,
 /* Messages that run without batches after a handler has ended a transaction, or changed its session. */
 enum { RELMQ__SINGLE_RUNS = 100 };
 
-/** Tells the log and the report that an effect of the delivery may be committed although its id is not DONE. */
-void relmq__transaction_name_repeat(relmq__transaction *t, const relmq_delivery *d, const char *what_happened);
-
-/** Whether the claim has found the token of an earlier run, so that a `sql` handler could repeat a committed effect.
- *  Only a forced replay runs then. */
-bool relmq__ended_forbids_run(const relmq__transaction *t, const relmq_delivery *d);
+/** Tells the log and the report that the delivery runs again, although an effect of it may be committed. */
+void relmq__ended_name_repeat(relmq__transaction *t, const relmq_delivery *d, const char *what_happened);
+/** The same for a delivery whose row keeps its token, so that only a forced replay runs it again. */
+void relmq__ended_name_parked(relmq__transaction *t, const relmq_delivery *d, const char *what_happened);
 /** Puts the reason for parking such a message before the delivery's reason. */
 void relmq__ended_give_reason(relmq_delivery *d);
 
-/** Call before the ROLLBACK. True: the running message's token is gone, so the handler has rolled back. That is logged,
- *  because no row tells whether the handler has committed something since. */
-bool relmq__ended_name_rolled_back(relmq__transaction *t, relmq_delivery **ds, size_t n);
-/** Call after the ROLLBACK, if a `sql` handler has rolled back. Commits a claim with the token for the running message,
- *  as if the handler had committed. */
-[[nodiscard]] relmq_code relmq__ended_restore_token(relmq__transaction *t, relmq__error *err);
+/** Call before the ROLLBACK. If the running message's token is gone, the handler has rolled back. That is logged,
+ *  because no row tells whether the handler has committed something since. True: it must be taken to have. */
+bool relmq__ended_has_hidden_commit(relmq__transaction *t, relmq_delivery **ds, size_t n);
+/** Call after the ROLLBACK. Commits a claim with the token for each running message, as if the handler had committed
+ *  it. */
+[[nodiscard]] relmq_code relmq__ended_restore_tokens(
+    relmq__transaction *t, relmq_delivery **ds, size_t n, relmq__error *err);
 
 /** Call after the ROLLBACK. A token that has outlasted it shows how far the handler has committed by itself. Sets *done
  *  to the number of deliveries before that token, whose ids are DONE, and removes the claims of the others. The
- *  failure of a delivery that has the token is blamed on its message. A `sql` handler's message keeps its token. */
+ *  failure of a delivery that has the token is blamed on its message, which keeps the token. */
 [[nodiscard]] relmq_code relmq__ended_keep_committed(
     relmq__transaction *t, relmq_delivery **ds, size_t n, size_t *done, relmq__error *err);
 

@@ -81,7 +81,7 @@ typedef enum relmq_verdict {
  * @param arg as given to relmq_consumer_handle().
  *
  * After a statement has failed, return RELMQ_RETRY at once, unless you expect that error, such as a duplicate key. A
- * deadlock has ended the transaction: each later statement would commit by itself, and take effect again at the retry.
+ * deadlock has ended the transaction: each later statement would commit by itself, and leave half an effect.
  *
  * The handler runs on a worker thread. Up to `workers` handlers run at once, so `arg` needs its own locking. The
  * handler MUST NOT call relmq_consumer_close().

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 # Calls that only log, count, word an error, or get and free memory.
 UNIMPORTANT_CALL = (r"\b(?:LOG_\w+|RELMQ_FAIL_\w+|assert|abort|free|[mc]alloc|\w+_free(?:_\w+)?|\w+_trim|\w+_log"
                     r"|log_\w+|relmq_delivery_reason|relmq__(?:fail|tally|histogram|span|outage_over|loop"
-                    r"|transaction_name_repeat|row_end_span)(?:_\w+)?)\(")
+                    r"|ended_name|row_end_span)(?:_\w+)?)\(")
 UNIMPORTANT_STATEMENT = re.compile(
     rf"(?:^|[)}}]\s|\belse\s)\s*(?:\(void\) )?{UNIMPORTANT_CALL}|\bstats(?:\.|->)|_nomem\(|\bsnprintf\(\s*\S*reason"
     r"|\b(?:sql|singles|rows|line)(?:\.|->)failed\b|^\s*\*err = ")

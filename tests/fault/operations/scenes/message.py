@@ -121,11 +121,10 @@ def start_with_backlog(it: Installation, handler: configs.Config, ms: int) -> ra
 
 
 def handler_commits(it: Installation, handler: configs.Config) -> None:
-    """A handler commits by itself, and the consumer is killed once. Each worker may repeat one message of a C
-    handler, or park one of a procedure."""
+    """A handler commits by itself, and the consumer is killed once. Each worker may park one message."""
     it.await_effects(start_with_backlog(it, handler, 100), at_least=20)
     it.consumers[0].restart(signal.SIGKILL)
-    it.accepted["parked" if handler["kind"] == "sql" else "doubled"] = WORKERS
+    it.accepted["parked"] = WORKERS
 
 
 def procedure_begins_anew(it: Installation) -> None:

@@ -108,7 +108,7 @@ class Looks(InSqlBatches, Edges):
 
 
 class CutOff(InPlugin, Edges):
-    def test_only_the_successor_of_a_handler_that_has_committed_may_take_effect_twice(self):
+    def test_only_the_successor_of_a_handler_that_has_committed_is_parked(self):
         self.use()
         self.sql("INSERT INTO message_inbox (consumer, msg_id, state, processed_at, lease_owner)"
                  " VALUES ('orders', 'a', 2, NOW(6) - INTERVAL 1 DAY, 'running 1')")
@@ -117,9 +117,8 @@ class CutOff(InPlugin, Edges):
 
         consumer = self.consumer()
         self.run_each(message("b", 42), message("c", 43))
-        self.assertEqual(self.sql(EFFECTS), "42:placed:b,43:placed:c")
-        self.assertIn("message b may take effect twice", consumer.log())
-        self.assertNotIn("message c may take effect twice", consumer.log())
+        self.assertEqual(self.sql(EFFECTS), "43:placed:c")
+        self.assertIn("message b is not run again", consumer.log())
 
 
 class Leases(ByHttp, Edges):

@@ -138,9 +138,9 @@ static int64_t play(kind k, const char *second, const char *fourth)
 		if (i >= ran)
 			run_single(i);
 		int64_t n = effects_of(&e, relmq_delivery_id(ds[i]));
-		if (k == CALL && ds[i]->state == RELMQ__DELIVERY_REJECT) {
-			cr_expect(i % 2 == 1 && n <= 1, "%s, %s: message %zu is parked with %d effects", second, fourth,
-			    i, (int) n);
+		if (ds[i]->state == RELMQ__DELIVERY_REJECT) {
+			cr_expect((k == C_BATCH || i % 2 == 1) && n <= 1,
+			    "%s, %s: message %zu is parked with %d effects", second, fourth, i, (int) n);
 			parked_count++;
 			continue;
 		}
@@ -162,15 +162,10 @@ static void play_all_pairs(kind k)
 	enum { PLANS = sizeof(plans) / sizeof(plans[0]) };
 	for (size_t i = 0; i < (size_t) PLANS * PLANS; i++) {
 		const char *second = plans[i / PLANS], *fourth = plans[i % PLANS];
-		bool is_cut_off =
-		    strstr(second, "CF") || strstr(second, "CK") || strstr(fourth, "CF") || strstr(fourth, "CK");
-		/* No savepoint lies between two messages of a C handler. */
-		bool is_unseen = k == C_FUNCTION && strcmp(second, "ECS") == 0;
-		cr_expect_leq(
-		    play(k, second, fourth), k != CALL && (is_cut_off || is_unseen), "%s, %s", second, fourth);
+		cr_expect_eq(play(k, second, fourth), 0, "%s, %s", second, fourth);
 		effects_in_order(&e);
 	}
-	cr_expect_eq(play(k, "E", "RE"), k != CALL);
+	cr_expect_eq(play(k, "E", "RE"), 0);
 }
 
 Test(done_last, a_procedure_loses_nothing_and_doubles_nothing, GATE)
@@ -178,7 +173,7 @@ Test(done_last, a_procedure_loses_nothing_and_doubles_nothing, GATE)
 	play_all_pairs(CALL);
 }
 
-Test(done_last, a_c_function_loses_nothing_and_each_double_is_named, GATE)
+Test(done_last, a_c_function_loses_nothing_and_doubles_nothing, GATE)
 {
 	play_all_pairs(C_FUNCTION);
 }
@@ -191,7 +186,7 @@ Test(done_last, a_commit_behind_a_rollback_is_named, GATE)
 		for (size_t i = 0; i < sizeof(plans) / sizeof(plans[0]); i++)
 			cr_expect_eq(play(k, "E", plans[i]) > 0, k != CALL, "%d, %s", k, plans[i]);
 	for (kind k = CALL; k < KINDS; k++)
-		cr_expect_geq(play(k, "ECS", "RSECF"), k != CALL, "%d", k);
+		cr_expect_geq(play(k, "ECS", "RSECF"), k == C_FUNCTION, "%d", k);
 }
 
 Test(done_last, a_handler_that_rolls_back_and_goes_on_is_parked, QUICK)
@@ -203,13 +198,14 @@ Test(done_last, a_handler_that_rolls_back_and_goes_on_is_parked, QUICK)
 	cr_expect_eq(effects(&e), 0);
 }
 
-Test(done_last, a_batch_function_repeats_its_batch_at_most, GATE)
+Test(done_last, a_batch_function_doubles_nothing, GATE)
 {
 	cr_expect_eq(play(C_BATCH, "SEC", "SEC"), 0);
 	cr_expect_not(relmq__transaction_may_batch(&t));
 	cr_expect_eq(play(C_BATCH, "E", "RSE"), 0);
-	cr_expect_eq(play(C_BATCH, "E", "SECK"), 4);
-	cr_expect_eq(play(C_BATCH, "ECS", "EF"), 2);
+	cr_expect_eq(play(C_BATCH, "E", "SECK"), 0);
+	cr_expect_eq(play(C_BATCH, "ECS", "EF"), 0);
+	cr_expect_eq(play(C_BATCH, "E", "RE"), 0);
 }
 
 Test(done_last, batches_resume_when_the_handler_behaves, GATE)

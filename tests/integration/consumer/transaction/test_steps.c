@@ -247,6 +247,8 @@ static void close_consumer(void)
 
 TestSuite(steps, .init = open_consumer, .fini = close_consumer, .timeout = 60);
 
+static int expected_parked;
+
 static void consume(relmq_handler_fn handler, relmq_batch_fn batch)
 {
 	char amqp[256], mysql[256];
@@ -267,7 +269,7 @@ static void consume(relmq_handler_fn handler, relmq_batch_fn batch)
 	cr_assert_eq(code, RELMQ_OK, "%s", api_err.text);
 	cr_assert_eq(relmq_consumer_run(consumer, &api_err), RELMQ_OK, "%s", api_err.text);
 	cr_expect_eq(env_ready(&e, e.queue), 0);
-	cr_expect_eq(env_ready(&e, parked(&e)), 0);
+	cr_expect_eq(env_ready(&e, parked(&e)), expected_parked);
 }
 
 static int handler_calls;
@@ -359,6 +361,23 @@ Test(steps, mistakes_are_rejected)
 	put_numbered(&e, e.queue, 1, 1, 1, NULL);
 	consume(on_message_with_mistakes, NULL);
 	cr_expect_eq(step_work.calls, 0);
+}
+
+static relmq_verdict on_message_whose_step_commits_and_fails(relmq_delivery *d, MYSQL *tx, void *arg)
+{
+	order broken = { .first = WORK, .then = "COMMIT", .verdict = RELMQ_RETRY };
+	(void) tx;
+	(void) arg;
+	relmq_consumer_stop(consumer);
+	return relmq_step(d, NULL, "work", obey, &broken);
+}
+
+Test(steps, a_step_that_commits_and_fails_parks_its_message)
+{
+	expected_parked = 1;
+	put_numbered(&e, e.queue, 1, 1, 1, NULL);
+	consume(on_message_whose_step_commits_and_fails, NULL);
+	cr_expect_eq(worked(), 1);
 }
 
 /* The batch fails after two of three steps. Those two are skipped when the messages run again. */

@@ -132,6 +132,6 @@ Test(transaction_ends, a_plugin_fails_in_ddl, GATE)
 	put_numbered(&e, e.queue, 41, MESSAGES - 40, 7, NULL);
 	proc p = consumer_start(&e, NULL);
 	expect_none_lost(&p, 1, "the handler committed and then failed");
-	cr_expect_eq(effects_of(&e, BAD), 2, "doubled more often than max_attempts allows");
-	cr_expect(status_says("these may have run twice: " BAD " ("));
+	cr_expect_eq(effects_of(&e, BAD), 1);
+	cr_expect_not(status_says("may have run twice"));
 }
