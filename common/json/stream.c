@@ -116,7 +116,7 @@ static void read_byte(relmq__json_stream *s, char c)
 
 	if (s->expected == RELMQ__JSON_COLON && (was_in_string || s->in_string)) {
 		if (s->name_len < sizeof(s->name))
-			s->name[s->name_len] = c;
+			s->name[s->name_len] = c >= 'A' && c <= 'Z' ? (char) (c - 'A' + 'a') : c;
 		s->name_len++;
 	}
 }

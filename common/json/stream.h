@@ -10,13 +10,13 @@
 #include "json/text.h"
 
 enum {
-	RELMQ__JSON_PICKED = 3,           /* members that one stream can pick */
+	RELMQ__JSON_PICKED = 4,           /* members that one stream can pick */
 	RELMQ__JSON_PICKED_MAX = 1 << 20, /* bytes of each */
 	RELMQ__JSON_PICKED_NAME_MAX = 64  /* with its quotes, even if each letter is written as an escape */
 };
 
 typedef struct relmq__json_picked {
-	const char *name; /* set by the caller; NULL: unused */
+	const char *name; /* set by the caller, in small letters, which also match capitals; NULL: unused */
 	relmq__buf value; /* the JSON text of the outermost object's member; `failed` if it is too long */
 } relmq__json_picked;
 

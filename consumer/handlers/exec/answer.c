@@ -1,6 +1,7 @@
 /* consumer/handlers/exec/answer.c - turns the members of an answer into the delivery's outcome. */
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "consumer/delivery/saga_answer.h"
 #include "consumer/handlers/exec/protocol.h"
@@ -37,6 +38,22 @@ static void retry_invalid(relmq_delivery *d, const char *why)
 	relmq__delivery_answer(d, RELMQ_RETRY);
 }
 
+/* Other members are allowed, because a program may answer with the message that it has got. But one that is meant as
+ * `emit` or `reply` would be lost. */
+static bool has_misspelt_member(const json_t *answer)
+{
+	const char *name;
+	json_t *value;
+	json_object_foreach ((json_t *) answer, name, value) {
+		bool is_near =
+		    strcasecmp(name, "emit") == 0 || strcasecmp(name, "emits") == 0 || strcasecmp(name, "reply") == 0;
+		bool is_exact = strcmp(name, "emit") == 0 || strcmp(name, "reply") == 0;
+		if (is_near && !is_exact && !json_is_null(value))
+			return true;
+	}
+	return false;
+}
+
 void relmq__answer_apply(relmq_delivery *d, const json_t *answer)
 {
 	relmq__error err = {};
@@ -50,6 +67,8 @@ void relmq__answer_apply(relmq_delivery *d, const json_t *answer)
 	} else if (verdict != RELMQ_DONE) {
 		set_reason(d, json_object_get(answer, "reason"));
 		relmq__delivery_answer(d, verdict);
+	} else if (has_misspelt_member(answer)) {
+		retry_invalid(d, "write the members emit and reply exactly so");
 	} else if (relmq__participant_take_reply(d, json_object_get(answer, "reply"), &err) != RELMQ_OK ||
 	    relmq__delivery_take_emit(d, emit, &err) != RELMQ_OK) {
 		retry_invalid(d, err.text);

@@ -14,6 +14,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/redact.h"
+#include "base/utf8.h"
 
 enum {
 	AHEAD_BYTES = 1 << 16, /* of input lines prepared at once; the pipe holds at least as much */
@@ -111,7 +112,8 @@ static void end(relmq__protocol *protocol, relmq_delivery *d, relmq__call_end ho
 static bool take_answer(relmq__protocol *protocol, const char *line, size_t len)
 {
 	json_error_t why;
-	json_t *answer = json_loadb(line, len, JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &why);
+	size_t bom = relmq__utf8_bom(line, len);
+	json_t *answer = json_loadb(line + bom, len - bom, JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &why);
 	const json_t *id = json_object_get(answer, "id");
 	uint64_t hash = json_is_string(id) ? relmq__hash(json_string_value(id), json_string_length(id)) : 0;
 	relmq_delivery *d = find(protocol, id);
@@ -144,10 +146,10 @@ static bool take_answer(relmq__protocol *protocol, const char *line, size_t len)
 	return ok;
 }
 
-/* Returns the first byte that is not blank, or NUL. */
+/* Returns the first byte that is neither blank nor of a byte order mark, or NUL. */
 static char first_of(const char *line)
 {
-	return line[strspn(line, " \t\r")];
+	return line[strspn(line, " \t\r\xef\xbb\xbf")];
 }
 
 /* Takes all complete lines. The remainder must be blank or the beginning of a JSON object. */

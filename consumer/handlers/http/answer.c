@@ -22,24 +22,34 @@ enum {
 	KEPT_MAX = 4 << 10    /* of the body's buffer, kept between two answers */
 };
 
-enum { EMIT, REPLY, VERDICT };
+enum { EMIT, EMITS, REPLY, VERDICT };
 
 static const relmq__http_body unread = {
-	.members.members = { [EMIT].name = "emit", [REPLY].name = "reply", [VERDICT].name = "verdict" }
+	.members.members = { [EMIT].name = "emit",
+	    [EMITS].name = "emits",
+	    [REPLY].name = "reply",
+	    [VERDICT].name = "verdict" },
+	.wrapper.max = REST_MAX,
 };
+
+static void free_body(relmq__http_body *b)
+{
+	relmq__json_stream_free(&b->members);
+	relmq__buf_free(&b->wrapper);
+}
 
 void relmq__http_answer_reset(relmq__http_answer *a)
 {
 	relmq__buf body = a->body;
 	relmq__buf_trim(&body, KEPT_MAX);
-	relmq__json_stream_free(&a->read.members);
+	free_body(&a->read);
 	*a = (relmq__http_answer){ .body = body };
 }
 
 void relmq__http_answer_free(relmq__http_answer *a)
 {
 	relmq__buf_free(&a->body);
-	relmq__json_stream_free(&a->read.members);
+	free_body(&a->read);
 }
 
 /* --- reading ---------------------------------------------------------------------------------- */
@@ -136,6 +146,20 @@ static bool has_member(const relmq__json_stream *s)
 	return false;
 }
 
+static void keep_wrapper(relmq__http_body *b, const char *bytes, size_t n)
+{
+	size_t start = 0;
+	for (; b->first == '\0' && start < n; start++) {
+		if (strchr(" \t\r\n\xef\xbb\xbf", bytes[start]) == NULL) {
+			b->first = bytes[start];
+			break;
+		}
+	}
+
+	if (b->first == '"' || b->first == '[')
+		relmq__buf_add(&b->wrapper, bytes + start, n - start);
+}
+
 /* Takes a piece of a 2xx answer's body. Under another type than JSON, text may stand in front of the object, such as a
  * warning of PHP. So each "{" behind a fault begins a new reading, until one has met a member. */
 static void read_piece(relmq__http_body *b, bool is_json_type, const char *bytes, size_t n)
@@ -145,6 +169,7 @@ static void read_piece(relmq__http_body *b, bool is_json_type, const char *bytes
 		if (strchr(" \t\r\n\"\xef\xbb\xbf", bytes[i]) == NULL) /* also a byte order mark, and NUL */
 			b->head[len++] = bytes[i];
 
+	keep_wrapper(b, bytes, n);
 	if (is_json_type || is_page(b)) {
 		relmq__json_stream_read(&b->members, bytes, n);
 		return;
@@ -218,7 +243,7 @@ static bool may_lack_members(const relmq__http_answer *a)
 	relmq__http_body room;
 	relmq__error ignored;
 	bool may_lack = relmq__json_stream_is_open(&body_of(a, &room, &ignored)->members);
-	relmq__json_stream_free(&room.members);
+	free_body(&room);
 	return may_lack;
 }
 
@@ -297,13 +322,26 @@ static relmq_code check_verdict(const relmq__json_stream *body, relmq__error *er
 	json_t *verdict = NULL;
 	relmq_code code = parse_member(&body->members[VERDICT], &verdict, err);
 	bool agrees = verdict == NULL || json_is_null(verdict) ||
-	    (json_string_length(verdict) == strlen("done") && strcmp(json_string_value(verdict), "done") == 0);
+	    (json_string_length(verdict) == strlen("done") && strcasecmp(json_string_value(verdict), "done") == 0);
 	json_decref(verdict);
 
 	if (code != RELMQ_OK || agrees)
 		return code;
 	return relmq__fail(err, RELMQ_EINVAL, 0,
 	    "has another verdict than \"done\": answer a failure with the status 500 or 422, or rename that member");
+}
+
+/* Whether the member is there, and is neither null nor an empty list. */
+static bool says_something(const relmq__json_picked *m)
+{
+	relmq__error ignored;
+	json_t *value = NULL;
+	if (parse_member(m, &value, &ignored) != RELMQ_OK)
+		return true;
+
+	bool is_empty = value == NULL || json_is_null(value) || (json_is_array(value) && json_array_size(value) == 0);
+	json_decref(value);
+	return !is_empty;
 }
 
 static relmq_code take_members(relmq_delivery *d, const relmq__json_stream *body, relmq__error *err)
@@ -315,6 +353,9 @@ static relmq_code take_members(relmq_delivery *d, const relmq__json_stream *body
 	if (relmq__json_stream_is_open(body) && !relmq__json_stream_is_blank(body))
 		return relmq__fail(
 		    err, RELMQ_EINVAL, 0, "cannot be read: it ends too early, at byte %zu", body->offset);
+
+	if (says_something(&body->members[EMITS]))
+		return relmq__fail(err, RELMQ_EINVAL, 0, "has the member emits: call it emit");
 
 	json_t *list = NULL, *reply = NULL;
 	relmq_code code = check_verdict(body, err);
@@ -332,28 +373,32 @@ static relmq_code take_members(relmq_delivery *d, const relmq__json_stream *body
 	return code;
 }
 
-/* Whether the member is there, and is neither null nor an empty list. */
-static bool says_something(const relmq__json_picked *m)
-{
-	relmq__error ignored;
-	json_t *value = NULL;
-	if (parse_member(m, &value, &ignored) != RELMQ_OK)
-		return true;
-
-	bool is_empty = value == NULL || json_is_null(value) || (json_is_array(value) && json_array_size(value) == 0);
-	json_decref(value);
-	return !is_empty;
-}
-
-/* Many frameworks send JSON as text/plain or text/html unless they are told otherwise. Such a body is not obeyed. But
- * if it begins as an object with one of relmq's members, the service has meant more than "done". */
-static relmq_code check_other_type(const relmq_delivery *d, const relmq__json_stream *body, relmq__error *err)
+/* Judges an object that is not obeyed. If it has one of relmq's members, the service has meant more than "done".
+ * `need` says how to send such a member. */
+static relmq_code check_unobeyed(
+    const relmq_delivery *d, const relmq__json_stream *body, const char *need, relmq__error *err)
 {
 	bool has_reply = d->saga.role == RELMQ__ROLE_COMMAND && says_something(&body->members[REPLY]);
-	if (has_reply || says_something(&body->members[EMIT]))
-		return relmq__fail(
-		    err, RELMQ_EINVAL, 0, "has an emit or a reply, which needs Content-Type: application/json");
+	if (has_reply || says_something(&body->members[EMIT]) || says_something(&body->members[EMITS]))
+		return relmq__fail(err, RELMQ_EINVAL, 0, "has an emit or a reply, which needs %s", need);
 	return check_verdict(body, err);
+}
+
+/* A framework encodes JSON a second time if it gets that as text, and some put a single result into an array. */
+static relmq_code check_wrapped(const relmq_delivery *d, const relmq__buf *wrapper, relmq__error *err)
+{
+	relmq__json_stream inner = unread.members;
+	if (wrapper->data[0] == '[') {
+		relmq__json_stream_read(&inner, wrapper->data + 1, wrapper->len - 1);
+	} else {
+		json_t *text = json_loadb(wrapper->data, wrapper->len, JSON_ALLOW_NUL | JSON_DECODE_ANY, NULL);
+		relmq__json_stream_read(&inner, json_string_value(text), json_string_length(text));
+		json_decref(text);
+	}
+
+	relmq_code code = check_unobeyed(d, &inner, "to be in a plain object, not inside a string or an array", err);
+	relmq__json_stream_free(&inner);
+	return code;
 }
 
 /* Gives a 2xx answer its verdict. */
@@ -364,10 +409,12 @@ static void read_body(relmq_delivery *d, const relmq__http_answer *a)
 	const relmq__http_body *body = body_of(a, &room, &err);
 
 	relmq_code code = err.code;
-	if (!a->json)
-		code = check_other_type(d, &body->members, &err);
+	if (!a->json) /* many frameworks send JSON as text/plain or text/html unless they are told otherwise */
+		code = check_unobeyed(d, &body->members, "Content-Type: application/json", &err);
 	else if (code == RELMQ_OK)
 		code = take_members(d, &body->members, &err);
+	if (code == RELMQ_OK && body->wrapper.len > 0)
+		code = check_wrapped(d, &body->wrapper, &err);
 
 	/* The server may have done its work, but the messages to emit may be incomplete. Repeating the request is better
 	 * than losing them, unless the next answer would be as large. */
@@ -383,7 +430,7 @@ static void read_body(relmq_delivery *d, const relmq__http_answer *a)
 		relmq__delivery_answer(d, RELMQ_DONE);
 	}
 
-	relmq__json_stream_free(&room.members);
+	free_body(&room);
 }
 
 /* Every request has an Idempotency-Key, so 409 says that an earlier request with this key is still running.

@@ -18,7 +18,9 @@ enum { RELMQ__HTTP_LOCATION_SIZE = 256 };
 
 typedef struct relmq__http_body { /* what is kept of a 2xx answer's body */
 	relmq__json_stream members;
-	char head[16]; /* the first bytes, without blanks and quotes */
+	char head[16];      /* the first bytes, without blanks and quotes */
+	char first;         /* the first byte that is no blank; NUL: none has come */
+	relmq__buf wrapper; /* the body from that byte on, if it is a JSON string or array that may hold the object */
 } relmq__http_body;
 
 typedef struct relmq__http_answer {

@@ -140,6 +140,16 @@ Test(exec_handler, answers_in_any_order, QUICK)
 	record_free(&r);
 }
 
+Test(exec_handler, the_output_may_begin_with_a_byte_order_mark)
+{
+	exec_open(&e, "\"workers\":1", NULL, ",\"bom\"");
+	put_numbered(&e, e.queue, 1, 3, 1, NULL);
+	proc p = consumer_start(&e, NULL);
+	EVENTUALLY(SOON_MS, inbox_done(&e) == 3);
+	consumer_stop(&p);
+	cr_assert_not(proc_said(&p, "warn"));
+}
+
 #define BYTES(text) text, sizeof(text) - 1
 
 static const struct {

@@ -1,9 +1,10 @@
 #!/usr/bin/python3
-"""A handler for tests that does what messages tell it: exec_handler.py RECORD [reverse] [stubborn]
+"""A handler for tests that does what messages tell it: exec_handler.py RECORD [reverse] [stubborn] [bom]
 
 RECORD gets a line "ID ATTEMPT LENGTH CRC32" for each message that is begun, and "pid PID" first.
 reverse answers the last of what was there at once first; stubborn cares neither for the end of its
-input nor for SIGTERM. The header x-test-verdict says what to do; without it the answer is done:
+input nor for SIGTERM; bom begins the output with a byte order mark.
+The header x-test-verdict says what to do; without it the answer is done:
   retry, reject     that verdict, with a reason; error is retry
   undecided         an answer without a verdict
   until:N           retry while the attempt is below N, then done
@@ -88,6 +89,8 @@ def answer(message):
 write(record, f"pid {os.getpid()}\n")
 if "stubborn" in how:
     signal.signal(signal.SIGTERM, signal.SIG_IGN)
+if "bom" in how:
+    write(1, "\ufeff")
 parts = []
 while part := os.read(0, 1 << 20):
     parts.append(part)
