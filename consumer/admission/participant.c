@@ -183,6 +183,10 @@ static decision decide_by_command(const admission *a, const candidate *c, decisi
 	if (so_far != RUN || c->command.found == RELMQ__ID_DONE || c->command.has_effect)
 		return so_far;
 
+	if (c->command.has_token && !relmq__handler_kind_is_external(a->commands->handler.kind))
+		return refuse(c->d,
+		    "the command's handler has ended its transaction and failed, so it may or may not have had an effect:"
+		    " run relmq saga skip, then undo any effect by hand");
 	if (c->command.found == RELMQ__ID_UNKNOWN && may_be_purged(a, c->d, RELMQ__SAGA_H_COMMAND_US))
 		return refuse(c->d,
 		    "the command is too old for inbox_retention, and may or may not have been done:"

@@ -50,6 +50,7 @@ relmq_code relmq__preempt_read(relmq__db *db, relmq__buf *sql, relmq__preemption
 	relmq__list_begin(sql, " FROM");
 	for (size_t i = 0; i < n; i++) {
 		ps[i]->found = RELMQ__ID_UNKNOWN;
+		ps[i]->has_token = false;
 		list_key(sql, i, ps[i]->key);
 	}
 	relmq__list_end(sql, KEY_COLUMNS, JOIN_BY_KEY);
@@ -58,7 +59,7 @@ relmq_code relmq__preempt_read(relmq__db *db, relmq__buf *sql, relmq__preemption
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(res)) != NULL;) {
 		relmq__preemption *p = ps[strtoul(row[0], NULL, 10)];
 		p->found = (relmq__id_history) strtoul(row[1], NULL, 10);
-		p->has_effect = p->has_effect || (p->found == RELMQ__ID_BEGUN && *row[2] == '1');
+		p->has_token = p->found == RELMQ__ID_BEGUN && *row[2] == '1';
 		if (p->found == RELMQ__ID_BEGUN && !p->has_effect && *row[3] == '1')
 			code = relmq__service_is_done(db, sql, p->key, &p->has_effect, err);
 	}

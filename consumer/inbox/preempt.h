@@ -18,12 +18,13 @@ typedef enum relmq__id_history {
 typedef struct relmq__preemption {
 	relmq__inbox_key key;
 	relmq__id_history found;
+	bool has_token;  /* the message is BEGUN, and its handler has ended its transaction */
 	bool wanted;     /* claim the id, if it can be claimed */
 	bool has_effect; /* the claim is to read as RELMQ__ID_DONE, not as RELMQ__ID_PREEMPTED */
 } relmq__preemption;
 
 /** Sets `found` of each preemption, by one read that locks nothing. Sorts `ps` in the order in which a batch claims.
- *  Sets `has_effect` of a BEGUN message whose handler or service has committed by itself. */
+ *  Sets `has_effect` of a BEGUN message whose service has committed it. */
 [[nodiscard]] relmq_code relmq__preempt_read(
     relmq__db *db, relmq__buf *sql, relmq__preemption **ps, size_t n, relmq__error *err);
 /** Whether relmq__preempt_write() will claim this id. */

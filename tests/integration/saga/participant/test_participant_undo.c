@@ -79,6 +79,20 @@ Test(undo, plugin_undoes_a_failed_command_only_if_that_has_committed_something)
 	}
 }
 
+/* DDL commits even when it fails. */
+Test(undo, is_parked_if_its_command_has_ended_the_transaction_and_failed)
+{
+	begin(OTHER);
+	command("a", (how){ .verdict = "ddl" });
+	answers_are("a", "failed");
+	undo("a", (how){ 0 });
+	answers_are("a", "failed undo-failed");
+	last_answer_has("a", "saga-reason", "%may or may not have had an effect%");
+	undo("a", (how){ .skip = true });
+	answers_are("a", "failed undo-failed undone");
+	runs_are("a", 1, 0);
+}
+
 SQL_AND_EXEC(undo, refused_and_then_done_by_a_second_delivery)
 {
 	begin(k);
