@@ -232,8 +232,8 @@ static relmq_code abandon(relmq__db *db, relmq__buf *sql, const step *s, const s
 	return code;
 }
 
-/* Gives the row the step's true name. If the row is gone, the step's function has rolled back. Not *ours: another
- * session has taken the step since that function ended the transaction. */
+/* Gives the row the step's true name. If the row is gone, the step's function has rolled back, and has failed.
+ * Not *ours: another session has taken the step since that function ended the transaction. */
 static relmq_code mark_done(
     relmq__db *db, relmq__buf *sql, const step *s, const step *running, bool *ours, relmq__error *err)
 {
@@ -251,8 +251,8 @@ static relmq_code mark_done(
 
 	if (!was_open || !found)
 		note_end(s, !was_open && !found);
-	if (found || was_open)
-		return found ? RELMQ_OK : insert_row(db, sql, s, ours, err);
+	if (found)
+		return RELMQ_OK;
 	return relmq__fail(
 	    err, RELMQ_EREFUSED, RELMQ_F_RETRY, "step %s: it ended the transaction it was given", s->name);
 }
