@@ -80,7 +80,7 @@ static relmq_code refuse_foreign_key(relmq__db *db, const relmq__publisher_setti
 
 	relmq_code code = relmq__db_askf(db, &keys, err,
 	    "SELECT constraint_name, table_name FROM information_schema.referential_constraints"
-	    " WHERE constraint_schema = DATABASE() AND unique_constraint_schema = DATABASE()"
+	    " WHERE unique_constraint_schema = DATABASE()"
 	    " AND referenced_table_name = 'message_outbox' AND delete_rule IN ('RESTRICT', 'NO ACTION') LIMIT 1");
 	MYSQL_ROW key = code == RELMQ_OK ? mysql_fetch_row(keys) : NULL;
 	if (key != NULL)

@@ -15,3 +15,8 @@ class ForeignKeys(Case):
 
         self.sql(f"DROP TABLE orders; CREATE TABLE orders (message BIGINT UNSIGNED, {key} ON DELETE SET NULL)")
         self.call("relmq", "setup")
+
+        other = self.create_database(self.name + "_shop")
+        other.sql(f"CREATE TABLE carts (message BIGINT UNSIGNED, {key.replace('message_', self.name + '.message_')})")
+        self.assertIn("of table carts", self.call("relmq", "setup", status=1))
+        other.sql("DROP TABLE carts")
