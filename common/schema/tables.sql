@@ -245,7 +245,7 @@ CREATE TABLE IF NOT EXISTS message_inbox (
 	untouched_epoch BIGINT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	-- Lets `relmq trace --key` find finished messages. It has no index, which would slow down each claim.
 	business_key_hash BIGINT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
-	-- The CRC32 of the message's type. NULL: it has none, or that is not known.
+	-- A hash of the message's type, or else of an event's routing key. NULL: it has neither, or that is not known.
 	type_hash INT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	PRIMARY KEY (consumer, msg_id),
 	-- The name comes first, because each consumer deletes its own rows after its own retention.

@@ -38,11 +38,15 @@ bool relmq__conflict_reuses_id(const relmq_delivery *d)
 
 static void reject_for_id(relmq_delivery *d, const char *doubt)
 {
+	const char *difference = "payload";
+	if (!has_other_payload(d))
+		difference = relmq__delivery_type_bytes(d).len > 0 ? "type" : "routing key";
+
 	d->conflict.kind = RELMQ__CONFLICT_OF_ID;
 	relmq_delivery_reason(d,
 	    "conflict with message %s, which had the same id and another %s%s; let the sender give each message an"
 	    " id of its own; " HOW_TO_RUN,
-	    relmq_delivery_id(d), has_other_payload(d) ? "payload" : "type", doubt);
+	    relmq_delivery_id(d), difference, doubt);
 	relmq__delivery_move(d, RELMQ__DELIVERY_REJECT);
 }
 

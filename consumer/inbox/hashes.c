@@ -12,7 +12,7 @@ void relmq__hashes_set(relmq_delivery *d)
 	const void *body = relmq_delivery_body(d, &len);
 	if (d->inbox.payload_hash == 0) {
 		d->inbox.payload_hash = relmq__payload_hash(body, len);
-		d->inbox.type_hash = relmq__type_hash(&d->msg->props);
+		d->inbox.type_hash = relmq__type_hash(d->msg);
 	}
 	relmq__hashes_set_keys(d);
 }

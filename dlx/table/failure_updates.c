@@ -36,7 +36,7 @@ void relmq__failure_note(relmq__buf *rows, const relmq__msg *msg, relmq__failure
 	f.attempt = what.attempts > 0 ? (unsigned) what.attempts : 0;
 	f.created_us = relmq__msg_header_int(msg, "x-relmq-created-us", 0);
 	f.payload_hash = relmq__payload_hash(msg->body.bytes, msg->body.len);
-	f.type_hash = relmq__type_hash(&msg->props);
+	f.type_hash = relmq__type_hash(msg);
 	relmq__failure_add_moved(rows, &f);
 }
 

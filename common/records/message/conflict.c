@@ -12,10 +12,21 @@
 
 enum { HASH_DIGITS = 16, NAME_MAX_BYTES = 255 };
 
-uint32_t relmq__type_hash(const amqp_basic_properties_t *props)
+static uint32_t hash_name(amqp_bytes_t name)
 {
-	bool has_type = (props->_flags & AMQP_BASIC_TYPE_FLAG) != 0 && props->type.len > 0;
-	return has_type ? (uint32_t) crc32(0, props->type.bytes, (uInt) props->type.len) : 0;
+	return (uint32_t) crc32(0, name.bytes, (uInt) name.len);
+}
+
+uint32_t relmq__type_hash(const relmq__msg *m)
+{
+	if ((m->props._flags & AMQP_BASIC_TYPE_FLAG) != 0 && m->props.type.len > 0)
+		return hash_name(m->props.type) & ~UINT32_C(1);
+
+	/* A message that has waited has its first destination in headers. */
+	bool has_waited = relmq__msg_header(m, "x-relmq-exchange") != NULL;
+	amqp_bytes_t exchange = has_waited ? relmq__msg_header_bytes(m, "x-relmq-exchange") : m->exchange;
+	amqp_bytes_t routing_key = has_waited ? relmq__msg_header_bytes(m, "x-relmq-routing-key") : m->routing_key;
+	return exchange.len > 0 && routing_key.len > 0 ? hash_name(routing_key) | 1 : 0;
 }
 
 bool relmq__conflict_mark(relmq__msg *m, amqp_bytes_t first, uint64_t hash)
@@ -47,7 +58,7 @@ static amqp_bytes_t with_suffix(relmq__msg *m, amqp_bytes_t name, uint64_t hash)
 bool relmq__conflict_mark_reused_id(relmq__msg *m, uint64_t payload_hash, uint64_t hash)
 {
 	amqp_bytes_t id = m->props.message_id;
-	uint64_t content_hash = payload_hash ^ relmq__type_hash(&m->props);
+	uint64_t content_hash = payload_hash ^ relmq__type_hash(m);
 	amqp_bytes_t own_id = with_suffix(m, id, content_hash ^ relmq__payload_hash(id.bytes, id.len));
 	if (own_id.len == 0 || !relmq__conflict_mark(m, id, hash))
 		return false;

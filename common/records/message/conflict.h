@@ -1,6 +1,6 @@
 /* records/message/conflict.h - the headers that mark a message as a conflict, and the one that lets it run.
  *
- * A conflict has the id of a finished message, and another payload or type. Or it has that message's step of once_per,
+ * A conflict has the id of a finished message, and another payload, type or, as an event without a type, routing key. Or it has that message's step of once_per,
  * and another payload. It is parked. The mark stays on the message, so a consumer parks it again however it comes back,
  * unless a person has forced the replay. Knows no database and no connection. */
 #ifndef RELMQ_RECORDS_MESSAGE_CONFLICT_H
@@ -14,14 +14,19 @@
 #define RELMQ__CONFLICT_H_HASH   "x-relmq-conflict-hash"
 #define RELMQ__CONFLICT_H_FORCED "x-relmq-forced"
 
-/** The hash of the AMQP property `type`, as the columns type_hash store it. 0 stands for NULL: there is no type. */
-uint32_t relmq__type_hash(const amqp_basic_properties_t *props);
+/** What the columns type_hash store: an even hash of the AMQP property `type`, or else an odd one of an event's first
+ *  routing key. 0 stands for NULL: the message has no type, and was sent straight to its queue. */
+uint32_t relmq__type_hash(const relmq__msg *m);
 
-/** A message without a type may be a copy of any other: type_from gives a type only to the copy that runs. */
+/** A type is compared only with a type, and a routing key only with a routing key: type_from gives a type only to the
+ *  copy that runs. */
 static inline bool relmq__types_differ(uint64_t a, uint64_t b)
 {
-	return a != 0 && b != 0 && a != b;
+	return a != 0 && b != 0 && a != b && a % 2 == b % 2;
 }
+
+/* The same as a SQL condition, in which NULL stands for 0. It is NULL or false if the types do not differ. */
+#define RELMQ__SQL_TYPES_DIFFER(a, b) "(NULLIF(" a " ^ " b ", 0) & 1) = 0"
 
 /** Marks `m` as a conflict with the message `first`, and takes back an earlier force. `hash` is that of the compared
  *  values, or of the payload. False: out of memory. */

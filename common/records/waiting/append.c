@@ -235,7 +235,7 @@ static relmq_code join_copies(batch *b, relmq__error *err)
 		uint64_t payload_hash = strtoull(same[2], NULL, 10),
 		         type_hash = (uint64_t) relmq__field_number(same[3]);
 		r->joined = payload_hash == relmq__payload_hash(r->msg->body.bytes, r->msg->body.len) &&
-		    !relmq__types_differ(type_hash, relmq__type_hash(&r->msg->props));
+		    !relmq__types_differ(type_hash, relmq__type_hash(r->msg));
 		if (r->joined)
 			relmq__deferred_table_list_copy(&copies, strtoull(same[1], NULL, 10), r->msg);
 	}

@@ -21,6 +21,12 @@ void relmq__deferred_table_free(relmq__deferred_table *t)
 	relmq__buf_free(&t->headers);
 }
 
+/* A row's headers have the message's first destination. */
+static uint32_t type_hash_of(const relmq__deferred_row *row)
+{
+	return relmq__type_hash(&(relmq__msg){ .props = *row->props });
+}
+
 /* Appends "(" and the row's values, except the last, msg_id. */
 static void begin_values(relmq__deferred_table *t, const relmq__deferred_row *row)
 {
@@ -48,7 +54,7 @@ static void begin_values(relmq__deferred_table *t, const relmq__deferred_row *ro
 		relmq__buf_adds(sql, ",");
 	}
 
-	uint32_t type_hash = relmq__type_hash(row->props);
+	uint32_t type_hash = type_hash_of(row);
 	if (type_hash != 0)
 		relmq__buf_addu(sql, type_hash);
 	relmq__buf_adds(sql, type_hash != 0 ? "," : "NULL,");
@@ -75,7 +81,7 @@ static void begin_values(relmq__deferred_table *t, const relmq__deferred_row *ro
 static void add_other_id(relmq__buf *sql, const relmq__deferred_row *row, unsigned long long hash)
 {
 	char suffix[32];
-	unsigned long long of_both = hash ^ relmq__type_hash(row->props);
+	unsigned long long of_both = hash ^ type_hash_of(row);
 	size_t suffix_len = (size_t) snprintf(suffix, sizeof(suffix), RELMQ__DEFERRED_OTHER_PAYLOAD, of_both);
 	int kept = (int) relmq__min(row->id.len, RELMQ__DEFERRED_NAME_BYTES - suffix_len);
 	relmq__sql_addf(sql, "CONCAT(%.*s:bytes, %s:bytes)", kept, (const char *) row->id.bytes, suffix);
@@ -96,8 +102,8 @@ void relmq__deferred_table_add(relmq__deferred_table *t, const relmq__deferred_r
 /* ~0 + 1 overflows, which is an error in every sql_mode. */
 void relmq__deferred_table_or_join(relmq__deferred_table *t)
 {
-	relmq__buf_adds(
-	    &t->sql, COUNT_COPY " + ~0 * ((payload <> VALUES(payload) OR type_hash <> VALUES(type_hash)) IS TRUE)");
+	relmq__buf_adds(&t->sql, COUNT_COPY " + ~0 * ((payload <> VALUES(payload) OR ");
+	relmq__buf_adds(&t->sql, RELMQ__SQL_TYPES_DIFFER("type_hash", "VALUES(type_hash)") ") IS TRUE)");
 }
 
 /* Follows the assignment to `copies`, and notes a copy that was written at `us`. */
@@ -120,8 +126,9 @@ void relmq__deferred_table_add_or_join(
 	relmq__buf_reset(sql);
 	relmq__sql_addf(sql,
 	    "SET @relmq_other = (SELECT CAST(" RELMQ__PAYLOAD_HASH_SQL " AS UNSIGNED) <> %llu"
-	    " OR type_hash <> NULLIF(%u, 0) FROM message_deferred WHERE consumer = %s:bytes AND msg_id = %.*s:bytes)",
-	    hash, relmq__type_hash(row->props), row->consumer, (int) row->id.len, id);
+	    " OR " RELMQ__SQL_TYPES_DIFFER("type_hash",
+	        "NULLIF(%u, 0)") " FROM message_deferred WHERE consumer = %s:bytes AND msg_id = %.*s:bytes)",
+	    hash, type_hash_of(row), row->consumer, (int) row->id.len, id);
 	(void) relmq__multi_query_add(multi, sql, RELMQ__MULTI_PLAIN);
 
 	relmq__buf_reset(sql);

@@ -4,10 +4,11 @@ import json
 
 from tests.rig import gate, manage, quick
 
-from .orders import CALLS, DROPPED, ByExec, ByHttp, InPlugin, InProcedure, InSql, InSqlBatches, Orders, message
+from .orders import CALLS, DROPPED, STORE, ByExec, ByHttp, InPlugin, InProcedure, InSql, InSqlBatches, Orders, message
 
 COUNT = "SELECT COUNT(*) FROM effects"
 STEPS = "SELECT GROUP_CONCAT(entity ORDER BY entity) FROM message_step"
+ROUTING_KEYS = "SELECT GROUP_CONCAT(step ORDER BY seq) FROM effects"
 
 
 def refund(msg_id, amount, **more):
@@ -255,6 +256,46 @@ class PluginWithoutBroker(NoBroker, InPlugin, AnyHandler, Conflicts):
 
 
 class HttpWithoutBroker(NoBroker, ByHttp, External, Conflicts):
+    pass
+
+
+class Events(Conflicts):
+    """Two events without a type have the same id and payload."""
+
+    keys = {"once_per": None, "bindings": [{"exchange": "shop", "routing_key": "order.*"}]}
+
+    def handler(self):
+        return {"kind": "sql", "statements": [STORE.replace(":type", ":routing_key")]}
+
+    def send(self, *routing_keys, gate="open"):
+        for routing_key in routing_keys:
+            self.sql("INSERT INTO message_outbox (exchange, routing_key, msg_id, business_key, payload)"
+                     " VALUES ('shop', %s, 'a', '42', %s)", routing_key, json.dumps({"order": 42, "gate": gate}))
+
+    def test_another_routing_key_under_a_finished_id_is_parked(self):
+        self.begin()
+        self.send("order.placed", "order.placed", "order.cancelled")
+        [reason] = self.until_parked(1).values()
+        self.assertIn("the same id and another routing key", reason)
+
+        self.assertIn("1 conflict(s) stay", self.replay("--force", "--to", "origin", status=1))
+        self.replay("--force")
+        self.until_sql(ROUTING_KEYS, "order.placed,order.cancelled")
+
+    def test_another_routing_key_is_no_copy_of_a_message_that_waits(self):
+        self.begin(max_attempts=2, tiers=["1h"])
+        self.send("order.placed", gate="missing")
+        self.until_sql("SELECT SUM(attempts), SUM(starts) FROM message_deferred", "1 0")
+        self.send("order.placed", "order.cancelled", gate="missing")
+        self.until_sql("SELECT COUNT(*) FROM message_deferred", 2)
+
+        self.sql("INSERT INTO gates VALUES ('missing')")
+        self.call("relmq", "waiting", "retry", "--all", "--yes")
+        self.assertRegex(*self.until_parked(1), "^a/conflict-")
+        self.assertEqual(self.sql(ROUTING_KEYS), "order.placed")
+
+
+class EventsWithoutBroker(NoBroker, Events):
     pass
 
 

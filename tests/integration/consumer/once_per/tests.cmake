@@ -7,9 +7,11 @@ relmq_python_test(integration.once_per_no_broker test_handlers.SqlWithoutBroker 
     test_handlers.PluginWithoutBroker test_handlers.HttpWithoutBroker test_handlers.ExecWithoutBroker SERVERS)
 relmq_python_test(integration.once_per_tools test_values test_tools test_guide.InSql SERVERS)
 relmq_python_test(integration.conflicts test_conflicts.Sql test_conflicts.SqlBatches test_conflicts.Procedure
-    test_conflicts.Plugin test_conflicts.Http test_conflicts.ExecConcurrent test_conflicts.OtherWaysBack SERVERS)
+    test_conflicts.Plugin test_conflicts.Http test_conflicts.ExecConcurrent test_conflicts.OtherWaysBack
+    test_conflicts.Events SERVERS)
 relmq_python_test(integration.conflicts_no_broker test_conflicts.SqlBatchesWithoutBroker
-    test_conflicts.PluginWithoutBroker test_conflicts.HttpWithoutBroker test_conflicts.Keys SERVERS)
+    test_conflicts.PluginWithoutBroker test_conflicts.HttpWithoutBroker test_conflicts.Keys
+    test_conflicts.EventsWithoutBroker SERVERS)
 relmq_python_test(integration.once_per_edges test_edges SERVERS)
 
 if(NOT RELMQ_SANITIZE) # these tests call the compiler without a sanitizer
