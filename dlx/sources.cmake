@@ -35,6 +35,7 @@ list(APPEND relmq_admin_sources
     dlx/commands/watch.c
     dlx/operate/discard.c
     dlx/operate/edit.c
+    dlx/operate/key_turns.c
     dlx/operate/mover.c
     dlx/table/failure_updates.c
     dlx/table/row_replay.c

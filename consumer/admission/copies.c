@@ -140,6 +140,11 @@ static bool drop_listed(relmq__recorder *r, relmq__work_queue *q, relmq_delivery
 
 	for (MYSQL_ROW row; rows != NULL && (row = mysql_fetch_row(rows)) != NULL;) {
 		size_t i = strtoul(row[NUMBER], NULL, 10) % n;
+
+		/* A copy of a parked message that is not dropped here runs in that message's place, and may be overtaken. */
+		if (row[PARKED_IN] != NULL && has_same_content(ds[i], row))
+			ds[i]->order.is_replay = true;
+
 		if (!is_covered_by(r, ds[i], row)) {
 			if (may_be_copy_of_dropped(ds[i], row)) {
 				reject(ds[i]);

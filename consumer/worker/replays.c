@@ -4,6 +4,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/minmax.h"
+#include "consumer/delivery/conflict.h"
 #include "consumer/inbox/hashes.h"
 #include "consumer/inbox/inbox.h"
 #include "consumer/worker/parts.h"
@@ -271,21 +272,28 @@ static relmq_code begin_watching(relmq__worker_context *w, relmq__error *err)
 /* --- admitting --------------------------------------------------------------------------------- */
 
 /* Rejects a replay with a risk that its flags do not overrule. One whose id is done goes on, to end as a duplicate or a
- * conflict. */
+ * conflict. But a conflict gets a new id and place, so its order is judged here. */
 static relmq_code judge_replay(relmq__worker_context *w, relmq_delivery *d, const relmq__dead_letter *letter,
     const relmq__overtaking *order, relmq__error *err)
 {
-	relmq__risk risk = relmq__risk_of(&w->replays.facts, letter, order, relmq__replay_flags_of(d->msg));
-	if (risk == RELMQ__RISK_NONE)
+	relmq__replay_flags flags = relmq__replay_flags_of(d->msg);
+	relmq__risk risk = relmq__risk_of(&w->replays.facts, letter, order, flags);
+	bool is_late = order->was_overtaken && !flags.out_of_order;
+	if (risk == RELMQ__RISK_NONE && !is_late)
 		return RELMQ_OK;
 
 	relmq__inbox_state state;
 	relmq_code code = relmq__inbox_known(&w->db, &w->transaction.sql, &d, 1, &state, err);
-	if (code != RELMQ_OK || state == RELMQ__INBOX_DONE)
+	if (code != RELMQ_OK)
 		return code;
 
+	if (state == RELMQ__INBOX_DONE && !(is_late && relmq__conflict_reuses_id(d)))
+		return RELMQ_OK;
+	if (is_late)
+		risk = RELMQ__RISK_OVERTAKEN;
+
 	/* Later messages have passed it already, so on_park must not make the next ones wait. */
-	if (order->verdict != RELMQ__IN_ORDER)
+	if (order->verdict != RELMQ__IN_ORDER || is_late)
 		d->deferral.is_refused = true;
 
 	relmq_delivery_reason(d, "its replay is refused: %s; `relmq parked replay %s` runs it", relmq__risk_text(risk),

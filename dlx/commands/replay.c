@@ -9,6 +9,7 @@
 #include "base/failpoint.h"
 #include "dlx/commands/commands.h"
 #include "dlx/commands/select.h"
+#include "dlx/operate/key_turns.h"
 #include "dlx/operate/mover.h"
 #include "dlx/risk/risk.h"
 #include "program/action.h"
@@ -40,7 +41,12 @@ typedef struct replay_job {
 	uint64_t at_risk[RELMQ__RISKS];  /* messages that stay parked for each risk */
 	int64_t exceeded_ms;             /* the retention that the last message counted in `forgotten` has exceeded */
 	char unrecorded[RELMQ__QUEUE_NAME_SIZE]; /* the queue of the last RELMQ__RISK_UNRECORDED */
+	relmq__key_turns turns;
+	const char *turns_queue; /* the last queue that `turns` were read for */
+	bool walks_again;        /* for the messages that have come before their turn */
+	uint64_t held;           /* the messages that the first walk has held back, and that are not replayed yet */
 	uint64_t chosen;
+	uint64_t conflicts;          /* that stay, because they would go to an exchange */
 	uint64_t forgotten, nowhere; /* messages older than inbox_retention; those whose first destination is unknown */
 	relmq__progress_line progress;
 } replay_job;
@@ -245,17 +251,50 @@ static bool add_flags(const replay_job *c, relmq__msg *msg, const relmq__parked 
 	return relmq__replay_set_flags(msg, c->flags);
 }
 
+/* Without the database, the messages go as they lie, and the consumer judges their order. */
+static bool has_its_turn(replay_job *c, const relmq__parked *m)
+{
+	relmq__error ignored;
+	relmq__db *db = &c->selected.rows.db;
+	const char *queue = c->mover.walk.queue;
+
+	if (!c->walks_again && c->turns_queue != queue && db->mysql != NULL) {
+		(void) relmq__key_turns_read(&c->turns, db, queue, &ignored);
+		c->turns_queue = queue;
+	}
+
+	bool has_turn = relmq__key_turns_take(&c->turns, queue, m->id);
+	if (!has_turn && !c->walks_again)
+		c->held++;
+	if (has_turn && c->walks_again)
+		c->held--;
+	return has_turn;
+}
+
+static bool is_selected(replay_job *c, const relmq__parked *m)
+{
+	if (c->walks_again)
+		return relmq__key_turns_was_held(&c->turns, c->mover.walk.queue, m->id);
+	return relmq__selector_takes(&c->selected, m);
+}
+
 static relmq__decision choose(void *arg, relmq__msg *msg, const relmq__parked *m)
 {
 	replay_job *c = arg;
 	relmq__address to;
-	if (relmq__selector_is_over(&c->selected))
+	if (!c->walks_again && relmq__selector_is_over(&c->selected))
 		return RELMQ__ENOUGH;
-	if (!relmq__selector_takes(&c->selected, m))
+	if (!is_selected(c, m))
 		return RELMQ__KEEP;
 
 	if (!relmq__target_address(&c->mover.walk.to, m, c->mover.walk.queue, &to)) {
 		c->nowhere++;
+		return RELMQ__KEEP;
+	}
+
+	/* A conflict may have got a new id, under which the other queues of an exchange would run it again. */
+	if (to.exchange.len > 0 && relmq__msg_header(msg, RELMQ__CONFLICT_H_FIRST) != NULL) {
+		c->conflicts++;
 		return RELMQ__KEEP;
 	}
 
@@ -272,6 +311,8 @@ static relmq__decision choose(void *arg, relmq__msg *msg, const relmq__parked *m
 		return RELMQ__KEEP;
 	}
 
+	if (c->yes && !has_its_turn(c, m))
+		return RELMQ__KEEP;
 	if (c->yes && !add_flags(c, msg, m)) {
 		c->mover.failed.code = relmq__fail_nomem(&c->mover.failed);
 		return RELMQ__ENOUGH;
@@ -282,6 +323,31 @@ static relmq__decision choose(void *arg, relmq__msg *msg, const relmq__parked *m
 	c->chosen++;
 	print_row(c, m, &to, forgotten);
 	return RELMQ__REPLAY;
+}
+
+static bool must_end(const replay_job *c)
+{
+	bool lacks_facts = !c->flags.force && c->unread.code != RELMQ_OK;
+	return *c->mover.walk.stop || c->mover.failed.code != RELMQ_OK || lacks_facts;
+}
+
+/* The counts of what is parked are those of the first walk. */
+static relmq_code walk_in_turns(replay_job *c, relmq__error *err)
+{
+	relmq__walk *w = &c->mover.walk;
+	relmq_code code = relmq__selector_walk(&c->selected, w, err);
+	const relmq__walk first = *w;
+
+	c->walks_again = true;
+	while (code == RELMQ_OK && !must_end(c) && relmq__key_turns_need_walk(&c->turns)) {
+		w->enough = false;
+		code = relmq__selector_walk(&c->selected, w, err);
+	}
+
+	w->there = first.there;
+	w->seen = first.seen;
+	w->enough = w->enough || first.enough;
+	return code;
 }
 
 /* --- the result ------------------------------------------------------------------------------ */
@@ -342,6 +408,11 @@ static void print_sum(const replay_job *c)
 		                           " queue:NAME takes them",
 		    (unsigned long long) c->nowhere);
 
+	if (c->conflicts > 0)
+		(void) relmq__program_fail(
+		    "%llu conflict(s) stay, because other queues of the exchange could run them again: leave out --to",
+		    (unsigned long long) c->conflicts);
+
 	for (relmq__risk risk = RELMQ__RISK_FORGOTTEN; risk < RELMQ__RISKS; risk++)
 		tell_of_risk(c, risk);
 }
@@ -365,14 +436,14 @@ static int finish(replay_job *c, relmq_code code, const relmq__error *err)
 		return relmq__program_fail(
 		    "%s%s", err->text, w->refusals || w->seen == 0 ? "" : "; the rest stays parked: run it again");
 
-	bool all = w->seen == w->there && (!c->yes || w->replayed + w->refused == c->chosen);
+	bool all = w->seen == w->there && c->held == 0 && (!c->yes || w->replayed + w->refused == c->chosen);
 	if (*w->stop && !all) {
 		(void) relmq__program_fail("stopped; the rest stays parked");
 		return RELMQ__EXIT_STOPPED;
 	}
 
 	int missing = relmq__selector_tell_missing(&c->selected, w);
-	return c->nowhere + count_at_risk(c) > 0 ? RELMQ__EXIT_FAILED : missing;
+	return c->nowhere + c->conflicts + count_at_risk(c) > 0 ? RELMQ__EXIT_FAILED : missing;
 }
 
 int relmq__dlx_replay(const relmq__settings *s, const relmq__args *a)
@@ -392,12 +463,13 @@ int relmq__dlx_replay(const relmq__settings *s, const relmq__args *a)
 	c.selected.rows.changes = c.yes;
 	relmq__mover_init(&c.mover, s, &c.command.record, relmq__program_catch_stop());
 
-	relmq_code code = relmq__mover_end(&c.mover, relmq__selector_walk(&c.selected, &c.mover.walk, &err), &err);
+	relmq_code code = relmq__mover_end(&c.mover, walk_in_turns(&c, &err), &err);
 	relmq__progress_line_clear(&c.progress);
 	relmq__failure_updates_warn(&c.mover.failures);
 
 	status = relmq__command_action_end(&c.command, finish(&c, code, &err), &err);
 	relmq__mover_free(&c.mover);
+	relmq__key_turns_free(&c.turns);
 	relmq__risk_free(&c.direct.facts);
 	relmq__risk_free(&c.by_exchange.facts);
 	relmq__buf_free(&c.body);

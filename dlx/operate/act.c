@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/minmax.h"
 #include "dlx/operate/catalog.h"
+#include "dlx/operate/key_turns.h"
 #include "dlx/operate/mover.h"
 #include "dlx/parking/decided.h"
 #include "dlx/parking/resend.h"
@@ -189,21 +190,27 @@ typedef struct acting {
 	bool in_queue;
 	relmq__idset handles; /* of the chosen messages of the queue */
 	size_t count, left;   /* of `handles`: all, and those not met yet; later equal messages stay */
+	relmq__key_turns turns;
+	bool walks_again; /* for the messages that have come before their turn */
 	volatile sig_atomic_t stop;
 } acting;
 
 static relmq__decision take_one(void *arg, relmq__msg *msg, const relmq__parked *what)
 {
 	acting *a = arg;
-	if (!a->in_queue)
-		return a->decision;
+	const char *queue = a->mover.walk.queue;
 
-	if (a->left == 0)
+	if (a->in_queue && a->left == 0)
 		return RELMQ__ENOUGH;
-	if (!relmq__idset_has(&a->handles, relmq__decided_hash(msg, what) | RELMQ__NO_ROW))
+	if (a->in_queue && !relmq__idset_has(&a->handles, relmq__decided_hash(msg, what) | RELMQ__NO_ROW))
+		return RELMQ__KEEP;
+	if (a->walks_again && !relmq__key_turns_was_held(&a->turns, queue, what->id))
+		return RELMQ__KEEP;
+	if (!relmq__key_turns_take(&a->turns, queue, what->id))
 		return RELMQ__KEEP;
 
-	a->left--;
+	if (a->in_queue)
+		a->left--;
 	return a->decision;
 }
 
@@ -225,11 +232,26 @@ static relmq_code move(acting *a, relmq__db *db, const relmq__chosen *chosen, si
 	for (size_t i = rows; i < count && room; i++)
 		room = relmq__idset_add(&a->handles, chosen[i].handle);
 
-	relmq__row_source table = { relmq__catalog_settings(a->catalog), db, .changes = true };
-	relmq_code code = room ? relmq__row_walk_run(w, &table, chosen, rows, err) : relmq__fail_nomem(err);
+	relmq_code code = room ? RELMQ_OK : relmq__fail_nomem(err);
+	if (code == RELMQ_OK && a->decision == RELMQ__REPLAY)
+		code = relmq__key_turns_read(&a->turns, db, w->queue, err);
 
-	a->in_queue = true;
-	return code == RELMQ_OK && a->left > 0 && !w->enough ? relmq__walk_run(w, err) : code;
+	relmq__row_source table = { relmq__catalog_settings(a->catalog), db, .changes = true };
+	while (code == RELMQ_OK) {
+		a->in_queue = w->enough = false;
+		code = relmq__row_walk_run(w, &table, chosen, rows, err);
+
+		a->in_queue = true;
+		if (code == RELMQ_OK && a->left > 0 && !w->enough)
+			code = relmq__walk_run(w, err);
+
+		a->walks_again = true;
+		if (a->stop || a->mover.failed.code != RELMQ_OK || !relmq__key_turns_need_walk(&a->turns))
+			break;
+	}
+
+	relmq__key_turns_free(&a->turns);
+	return code;
 }
 
 relmq_code relmq__catalog_act(relmq__catalog *c, relmq__record *r, const relmq__selection *selection, relmq__error *err)

@@ -15,6 +15,38 @@
 #include "records/waiting/failure_table.h"
 #include "schema/migrate.h"
 
+/* Takes the queue, and three states of message_failure. */
+#define UNFINISHED_DEAD_LETTERS                                                                                   \
+	" FROM message_failure f FORCE INDEX (state)"                                                             \
+	" STRAIGHT_JOIN message_inbox i FORCE INDEX (PRIMARY) ON i.consumer = f.consumer AND i.msg_id = f.msg_id" \
+	" WHERE f.queue = %s:bytes AND f.state IN (%d, %d, %d) AND i.state = " RELMQ__SQL_INBOX_PROCESSING
+
+/* Frees the rows. */
+static relmq_code collect_ids(relmq__idset *ids, MYSQL_RES *rows, relmq__error *err)
+{
+	bool has_room = relmq__idset_init(ids, (size_t) mysql_num_rows(rows));
+	for (MYSQL_ROW row; has_room && (row = mysql_fetch_row(rows)) != NULL;)
+		has_room = relmq__idset_add(ids, relmq__hash(row[0], strlen(row[0])));
+
+	mysql_free_result(rows);
+	return has_room ? RELMQ_OK : relmq__fail_nomem(err);
+}
+
+static bool has_id(const relmq__idset *ids, amqp_bytes_t id)
+{
+	return ids->count > 0 && relmq__idset_has(ids, relmq__hash(id.bytes, id.len));
+}
+
+/* The consumer needs no such list: it finds the token when it claims the id. */
+static relmq_code read_half_done(relmq__idset *ids, relmq__db *db, const char *queue, relmq__error *err)
+{
+	MYSQL_RES *rows = NULL;
+	relmq_code code = relmq__db_askf(db, &rows, err,
+	    "SELECT i.msg_id" UNFINISHED_DEAD_LETTERS " AND i.lease_owner LIKE '" RELMQ__INBOX_TXN_TOKEN "%%'", queue,
+	    RELMQ__FAILURE_PARKED, RELMQ__FAILURE_REPLAYED, RELMQ__FAILURE_DROPPED);
+	return code == RELMQ_OK ? collect_ids(ids, rows, err) : code;
+}
+
 /* once_per gives all calls for one step the same idempotency key. While the queue has that once_per and an external
  * handler, the consumer gives a new key to a replay that is for another step. After a change, it keeps the old key.
  * The subquery reads all ids of the queue, but only if a parked message was called under another once_per. */
@@ -25,23 +57,13 @@ static relmq_code read_shared_keys(
 	MYSQL_RES *rows = NULL;
 
 	relmq_code code = relmq__db_askf(db, &rows, err,
-	    "SELECT i.msg_id FROM message_failure f FORCE INDEX (state)"
-	    " STRAIGHT_JOIN message_inbox i FORCE INDEX (PRIMARY) ON i.consumer = f.consumer AND i.msg_id = f.msg_id"
-	    " WHERE f.queue = %s:bytes AND f.state IN (%d, %d, %d) AND i.state = " RELMQ__SQL_INBOX_PROCESSING
+	    "SELECT i.msg_id" UNFINISHED_DEAD_LETTERS
 	    " AND IF(i.once_per_hash <> CRC32(%s:bytes), i.idempotency_key IS NOT NULL OR i.msg_id IN"
 	    " (SELECT idempotency_key FROM message_inbox WHERE consumer = %s:bytes AND idempotency_key IS NOT NULL),"
 	    " FALSE)",
 	    entry->queue, RELMQ__FAILURE_PARKED, RELMQ__FAILURE_REPLAYED, RELMQ__FAILURE_DROPPED,
 	    chooses_keys ? entry->once_per : "", entry->name);
-	if (code != RELMQ_OK)
-		return code;
-
-	bool has_room = relmq__idset_init(ids, (size_t) mysql_num_rows(rows));
-	for (MYSQL_ROW row; has_room && (row = mysql_fetch_row(rows)) != NULL;)
-		has_room = relmq__idset_add(ids, relmq__hash(row[0], strlen(row[0])));
-
-	mysql_free_result(rows);
-	return has_room ? RELMQ_OK : relmq__fail_nomem(err);
+	return code == RELMQ_OK ? collect_ids(ids, rows, err) : code;
 }
 
 /* The configured retention says nothing of a queue that is not in consumer.queues. So if that queue's consumers have
@@ -146,6 +168,8 @@ relmq_code relmq__risk_read(relmq__risk_facts *facts, relmq__db *db, const relmq
 		code = read_memory(facts, db, s, queue, reaches_others, err);
 	if (code == RELMQ_OK)
 		code = read_queue_rules(facts, db, s, queue, err);
+	if (code == RELMQ_OK)
+		code = read_half_done(&facts->half_done, db, queue, err);
 	return code == RELMQ_OK ? relmq__overtaking_read_queue(&facts->order, db, queue, facts->consumer, err) : code;
 }
 
@@ -159,6 +183,7 @@ relmq_code relmq__risk_read_inbox(
 void relmq__risk_free(relmq__risk_facts *facts)
 {
 	relmq__idset_free(&facts->shared_keys);
+	relmq__idset_free(&facts->half_done);
 	relmq__overtaking_free(&facts->order);
 	*facts = (relmq__risk_facts){ 0 };
 }
@@ -202,8 +227,9 @@ static relmq__risk risk_to_effect(
 {
 	if (letter->is_conflict)
 		return RELMQ__RISK_CONFLICT;
-	if (facts->shared_keys.count > 0 &&
-	    relmq__idset_has(&facts->shared_keys, relmq__hash(letter->id.bytes, letter->id.len)))
+	if (has_id(&facts->half_done, letter->id))
+		return RELMQ__RISK_HALF_DONE;
+	if (has_id(&facts->shared_keys, letter->id))
 		return RELMQ__RISK_SHARED_KEY;
 
 	int64_t since_s = earliest_effect_s(letter, order);
@@ -233,7 +259,7 @@ const char *relmq__risk_text(relmq__risk risk)
 	static const char *const texts[RELMQ__RISKS] = {
 		[RELMQ__RISK_FORGOTTEN] =
 		    "the inbox may have forgotten that a copy took effect (consumer.inbox_retention, a"
-		    " changed \"name\", or a retired queue); check that the effect is missing",
+		    " changed \"name\", or a retired queue); check that the effect is missing, and would undo no later one",
 		[RELMQ__RISK_UNRECORDED] =
 		    "the queue's retention is not recorded or not readable, and its inbox's oldest id is"
 		    " newer; use the configuration and account of that queue's consumers",
@@ -249,6 +275,9 @@ const char *relmq__risk_text(relmq__risk risk)
 		[RELMQ__RISK_CONFLICT] =
 		    "a conflict shares an id or a step of once_per with an earlier message; check that it"
 		    " must take effect too",
+		[RELMQ__RISK_HALF_DONE] =
+		    "the handler has ended its transaction, so a part of the effect may be committed; check that,"
+		    " and undo that part",
 		[RELMQ__RISK_OVERTAKEN] =
 		    "a later message of the same key has taken effect since the parking; check that a"
 		    " replay does not undo that effect",

@@ -20,6 +20,7 @@ typedef enum relmq__risk {
 	RELMQ__RISK_SHARED_KEY, /* the service may take the replay for a repeat of another message */
 	RELMQ__RISK_UNASKED,    /* a copy may reach one of `services`, whose memory is not known */
 	RELMQ__RISK_CONFLICT,   /* an earlier message had the same id or step, and another payload */
+	RELMQ__RISK_HALF_DONE,  /* its handler may have committed a part of the effect by itself */
 	RELMQ__RISK_OVERTAKEN,  /* a later message of its key has taken effect */
 	RELMQ__RISK_UNWATCHED,  /* the same cannot be ruled out */
 	RELMQ__RISKS
@@ -29,6 +30,7 @@ typedef struct relmq__risk_facts { /* zero: nothing is read yet */
 	relmq__retention kept;
 	int64_t installed_s;      /* when relmq's tables were made, since 1970. No id was done before. */
 	relmq__idset shared_keys; /* hashes of the ids with RELMQ__RISK_SHARED_KEY */
+	relmq__idset half_done;   /* and with RELMQ__RISK_HALF_DONE */
 	bool reaches_services;
 	/* Of the reached queues without a recorded retention: the latest time before which one may have forgotten ids,
 	 * and that queue. */

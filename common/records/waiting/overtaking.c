@@ -266,8 +266,12 @@ relmq__overtaking relmq__overtaking_of(const relmq__overtaking_facts *facts, con
 		row = &no_row;
 
 	relmq__overtaking order = { .parked_us = row->parked_us };
-	if (letter->order_hash == 0 || row->is_done)
+	if (letter->order_hash == 0)
 		return order;
+	if (row->is_done) {
+		order.was_overtaken = row->is_overtaken || is_overtaken_by_follower(facts, row);
+		return order;
+	}
 
 	/* An edit or a change of key_from may have given the message another key than the one that was watched. */
 	order.is_unwatched = !row->is_overtaken && row->order_hash != letter->order_hash;

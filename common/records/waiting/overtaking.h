@@ -63,9 +63,10 @@ typedef enum relmq__overtaking_verdict {
 
 typedef struct relmq__overtaking {
 	relmq__overtaking_verdict verdict;
-	bool is_unwatched; /* only the inbox can give the verdict */
-	bool needs_search; /* the verdict is UNKNOWN only for lack of relmq__overtaking_search_inbox() */
-	int64_t parked_us; /* its place in the order of its key; if that is not known, the earliest possible one */
+	bool is_unwatched;  /* only the inbox can give the verdict */
+	bool needs_search;  /* the verdict is UNKNOWN only for lack of relmq__overtaking_search_inbox() */
+	bool was_overtaken; /* its id is done, but perhaps by a later message with that id, and it was overtaken */
+	int64_t parked_us;  /* its place in the order of its key; if that is not known, the earliest possible one */
 } relmq__overtaking;
 
 /** Does no I/O. A message without a key, or whose id is done, is in order. */

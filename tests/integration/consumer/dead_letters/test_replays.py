@@ -50,6 +50,19 @@ class Replays(Orders):
         self.until(lambda: "its replay is refused" in self.parked().get(msg_id, ""))
         self.assertIn(why, self.parked()[msg_id])
 
+    def fail_again_in_reverse(self):
+        """Leaves v3, v2 and v1 parked in that order, and mends their cause."""
+        self.run_each(bad("v1"), bad("v2"), bad("v3"), bad("other", key="other"))
+        for msg_id in "v2", "v1":
+            self.replay(msg_id)
+            self.until_sql(f"SELECT failures, state FROM message_failure WHERE msg_id = '{msg_id}'", "2 2")
+            self.until(lambda: len(self.parked()), 4)
+        self.mend()
+
+    def ask_page(self, **request):
+        said = self.capture(ACT, "ask", json.dumps({"kind": "replay", "queue": "orders"} | request)).stdout
+        return json.loads(said.splitlines()[-1])
+
     def forget_the_watch(self):
         """Leaves the rows as 0.7.0 writes them."""
         self.sql("UPDATE message_failure SET parked_at = NULL, order_hash = NULL, followed_by = NULL,"
@@ -158,7 +171,35 @@ class HttpWithoutBroker(NoBroker, ByHttp, AnyHandler, Replays):
     pass
 
 
-class Watching(NoBroker, Replays):
+class EitherStore:
+    def test_a_dead_letter_that_has_failed_again_keeps_its_turn(self):
+        self.begin()
+        self.fail_again_in_reverse()
+        self.assertIn("4 of 4 parked message(s) replayed", self.replay())
+        self.until_sql(EFFECTS + " WHERE msg_id <> 'other'", "v1,v2,v3")
+
+    def test_the_page_replays_the_dead_letters_of_a_key_in_their_turns(self):
+        self.begin()
+        self.fail_again_in_reverse()
+        self.assertEqual(self.ask_page(do="run", seal=self.ask_page(do="preview")["seal"])["done"], 4)
+        self.until_sql(EFFECTS + " WHERE msg_id <> 'other'", "v1,v2,v3")
+
+    def test_a_dead_letter_whose_id_a_later_message_has_used_is_overtaken(self):
+        self.begin()
+        self.run_each(bad("a"))
+        self.write(good("a") | {"type": "cancelled"})
+        self.until_done(1)
+        self.mend()
+        self.replay("--force")
+        self.until_refused("a", OVERTAKEN)
+
+        self.replay("--out-of-order")
+        self.until(lambda: "a/conflict-" in str(self.parked()))
+        self.replay("--force")
+        self.until_sql("SELECT GROUP_CONCAT(step ORDER BY seq) FROM effects", "cancelled,placed")
+
+
+class Watching(NoBroker, EitherStore, Replays):
     def test_a_kill_after_the_later_effect_does_not_hide_it(self):
         self.stop_after("consumer.committed")
         self.replay_by_sql("v3")
@@ -312,19 +353,14 @@ class Watching(NoBroker, Replays):
         self.begin()
         self.run_each(bad("v3"), bad("other", key="other"), good("v4"))
         self.mend()
-
-        def ask(**request):
-            said = self.capture(ACT, "ask", json.dumps({"kind": "replay", "queue": "orders"} | request)).stdout
-            return json.loads(said.splitlines()[-1])
-
-        preview = ask(do="preview")
+        preview = self.ask_page(do="preview")
         self.assertIn("1 message(s) stay parked; 1 need relmq parked replay --out-of-order", preview["warning"])
-        self.assertEqual(ask(do="run", seal=preview["seal"])["done"], 1)
+        self.assertEqual(self.ask_page(do="run", seal=preview["seal"])["done"], 1)
         self.until_sql(EFFECTS, "v4,other")
-        self.assertIn(OVERTAKEN, ask(do="preview")["error"])
+        self.assertIn(OVERTAKEN, self.ask_page(do="preview")["error"])
 
 
-class InTheBroker(Replays):
+class InTheBroker(EitherStore, Replays):
     def publish(self, queue, m):
         kept = {name: m[name] for name in ("properties", "payload", "payload_encoding")}
         manage("POST", f"exchanges/{self.name}/amq.default/publish", kept | {"routing_key": queue})
@@ -341,6 +377,20 @@ class InTheBroker(Replays):
             self.sql("INSERT INTO message_outbox (routing_key, msg_id, business_key, payload, properties)"
                      """ VALUES ('orders', %s, %s, %s, '{"expiration": "1"}')""", m["id"], m["key"], self.payload(m))
             self.until(lambda m=m: m["id"] in self.parked())
+
+    def test_a_copy_without_the_headers_of_its_parking_is_judged(self):
+        self.begin()
+        self.run_each(bad("v3"), good("v4"))
+        self.mend()
+        request = {"count": 1, "ackmode": "ack_requeue_false", "encoding": "auto"}
+        [m] = self.until(lambda: manage("POST", f"queues/{self.name}/orders.parked/get", request))
+
+        def is_refused():
+            """A copy is dropped for as long as the consumer believes that the message is parked."""
+            self.publish("orders", m | {"properties": {"message_id": "v3", "headers": {"x-relmq-key": "price"}}})
+            return OVERTAKEN in self.parked().get("v3", "")
+        self.until(is_refused)
+        self.assertEqual(self.sql(EFFECTS), "v4")
 
     @gate
     def test_a_shovel_is_judged(self):
