@@ -25,7 +25,7 @@ static bool is_among(token t, const char *const *words)
 }
 #define IS(t, ...) is_among(t, (const char *const[]){ __VA_ARGS__, NULL })
 
-/* --- one procedure's code ---------------------------------------------------------------------- */
+/* --- one routine or trigger -------------------------------------------------------------------- */
 
 /* Whether a statement can begin behind this token. The last cases end the condition of a DECLARE .. HANDLER. */
 static bool precedes_statement(token t)
@@ -78,7 +78,7 @@ static token find_ending(const char *code)
 }
 
 /* The verb of an INSERT or UPDATE with IGNORE; an END token if the code has none. The server only warns of a value that
- * it cuts there, and the procedure's next statement wipes the warning. */
+ * it cuts there, and that warning does not leave a routine or trigger. */
 static token find_ignoring(const char *code)
 {
 	const char *end = code + strlen(code);
@@ -96,10 +96,10 @@ static token find_ignoring(const char *code)
 
 /* --- all the code ------------------------------------------------------------------------------ */
 
-static relmq_code check_procedure(const relmq__sql_unit *p, relmq__error *err)
+static relmq_code check_stored_code(const relmq__sql_unit *p, relmq__error *err)
 {
 	token word = find_ending(p->text);
-	if (word.kind != RELMQ__SQL_END)
+	if (p->is_called && word.kind != RELMQ__SQL_END)
 		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 		    "%.*s in procedure %s would end the transaction that relmq runs it in, so a retry could repeat its effect;"
 		    " call a procedure without that statement",
@@ -108,9 +108,9 @@ static relmq_code check_procedure(const relmq__sql_unit *p, relmq__error *err)
 	word = find_ignoring(p->text);
 	if (word.kind != RELMQ__SQL_END)
 		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
-		    "%.*s IGNORE in procedure %s would cut a value that does not fit, and relmq could not see that; remove"
+		    "%.*s IGNORE in %s %s would cut a value that does not fit, and relmq could not see that; remove"
 		    " IGNORE, and skip a duplicate by ON DUPLICATE KEY UPDATE id = id, or by a handler for error 1062",
-		    (int) word.len, word.at, p->name);
+		    (int) word.len, word.at, p->kind, p->name);
 	return RELMQ_OK;
 }
 
@@ -120,7 +120,7 @@ relmq_code relmq__sql_reach_check(const relmq__sql_reach *reach, size_t *stateme
 	bool reads_procedures = RELMQ_FAIL_NUMBER("sql.reads_procedures", 1) != 0;
 
 	for (size_t i = 0; reads_procedures && i < reach->count; i++) {
-		relmq_code code = reach->units[i].is_called ? check_procedure(&reach->units[i], err) : RELMQ_OK;
+		relmq_code code = reach->units[i].name != NULL ? check_stored_code(&reach->units[i], err) : RELMQ_OK;
 		*statement = reach->units[i].statement;
 		if (code != RELMQ_OK)
 			return code;

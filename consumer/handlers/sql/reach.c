@@ -15,6 +15,10 @@ enum { NAME_SIZE = 64 * 4 + 1, TARGETS_MAX = 5000 };
 
 typedef enum target_kind { PROCEDURE, FUNCTION, TABLE } target_kind;
 
+static const char *const kinds_of_code[] = {
+	[PROCEDURE] = "procedure", [FUNCTION] = "function", [TABLE] = "a trigger of"
+};
+
 typedef struct target {
 	target_kind kind;
 	unsigned events;        /* for a table: how it is written */
@@ -150,6 +154,7 @@ static void add_unit(search *s, const target *origin, const char *text)
 	*u = (relmq__sql_unit){ .text = strdup(text), .statement = s->statement };
 	if (origin != NULL) {
 		u->name = strdup(origin->name);
+		u->kind = kinds_of_code[origin->kind];
 		u->is_called = origin->is_called;
 	}
 	s->targets.failed |= u->text == NULL || (origin != NULL && u->name == NULL);

@@ -7,7 +7,8 @@
 
 /* One piece of code: a statement of the handler, a routine or a trigger. */
 typedef struct relmq__sql_unit {
-	char *name; /* of a routine, or of a trigger's table; NULL: a statement of the handler */
+	char *name;       /* of a routine, or of a trigger's table; NULL: a statement of the handler */
+	const char *kind; /* for people, before the name: "procedure", "function" or "a trigger of" */
 	char *text;
 	size_t statement; /* the index of the first statement that leads here */
 	bool is_called;   /* a procedure to which only CALLs lead, and no trigger or function */

@@ -63,6 +63,36 @@ class Procedures(Defaults):
             self.assertIn("would cut a value", self.call("relmq-consumer", status=2))
         self.assertNotIn("would cut", self.verdict_on("INSERT INTO effects VALUES (1) ON DUPLICATE KEY UPDATE n = n"))
 
+    def test_ignore_is_refused_in_all_code_that_a_statement_runs(self):
+        cut = "INSERT IGNORE INTO effects VALUES (1e20)"
+        self.sql(f"CREATE TABLE orders (n INT); {self.create} cuts () {cut};"
+                 f"{self.create.replace('PROCEDURE', 'FUNCTION')} cut () RETURNS INT DETERMINISTIC"
+                 f" BEGIN {cut}; RETURN 1; END;"
+                 f"CREATE TRIGGER placed AFTER INSERT ON orders FOR EACH ROW {cut};"
+                 "CREATE TRIGGER changed AFTER UPDATE ON orders FOR EACH ROW CALL cuts()")
+
+        for statement, place in (("INSERT INTO orders VALUES (:payload.n)", "a trigger of orders"),
+                                 ("UPDATE orders SET n = :payload.n", "procedure cuts"), ("DO cut()", "function cut")):
+            for said in self.use(statement), self.call("relmq-consumer", status=2):
+                self.assertIn(f"statement 1: INSERT IGNORE in {place} would cut a value", said)
+        self.assertNotIn("would cut", self.use("DELETE FROM orders"))
+
+    def test_messages_wait_while_a_new_trigger_has_ignore(self):
+        self.sql("CREATE TABLE small (n TINYINT); INSERT INTO small VALUES (0)")
+        self.use(STORE, max_attempts=2, tiers=["100ms"])
+        self.write(1)
+        self.start("relmq", "run", fail="worker.schema_ms=0,breaker.refusal_ms=1")
+        self.until_sql(EFFECTS, 1)
+
+        self.sql("CREATE TRIGGER copies AFTER INSERT ON effects FOR EACH ROW UPDATE IGNORE small SET n = NEW.n")
+        self.write(300)
+        self.until(lambda: self.sql(EFFECTS) != "1" or
+                   "a trigger of effects" in self.capture("relmq", "status", "--json", status=(0, 3)).stdout)
+        self.assertEqual(self.sql("SELECT n FROM small"), "0")
+
+        self.sql("DROP TRIGGER copies")
+        self.until_sql(EFFECTS, "1,300")
+
 
 class HiddenProcedures(Defaults):
     """relmq's account may call the procedure, but not read it."""
