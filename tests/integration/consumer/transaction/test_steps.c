@@ -216,6 +216,8 @@ Test(step_on, a_commit_without_an_answer_is_settled_by_the_next_call)
 	relmq__mysql_settings gated = e.settings.mysql;
 	gate_start(&door, gated.port);
 	gate_set(&door, true);
+	gate_misbehave(
+	    &door, GATE_STRIP_TLS); /* libmysqlclient encrypts by default, and the gate must see the COMMIT */
 	gated.port = door.port;
 	cr_assert_eq(relmq__db_open(&through, &gated, 5, &err), RELMQ_OK, "%s", err.text);
 	cr_expect_eq(relmq_step_on(through.mysql, "shop", "order-1", "pay", work_and_cut, &door, &api_err), RELMQ_EDB);
