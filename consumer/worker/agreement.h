@@ -23,6 +23,9 @@ relmq__agreement *relmq__agreement_new(
 
 /** Notes the queue's guarded bindings that this process's file lacks. */
 void relmq__foreign_bindings_note(relmq__work_queue *q, const relmq__queue_rows *rows, const relmq__bindings *bindings);
+/** Reads those bindings now, and not with the next round. */
+[[nodiscard]] relmq_code relmq__foreign_bindings_renew(
+    relmq__db *db, const relmq__settings *s, relmq__work_queue *q, relmq__error *err);
 /** Is the delivery an event that only such a binding matches? */
 bool relmq__foreign_bindings_match(relmq__work_queue *q, const relmq_delivery *d);
 /** Does RabbitMQ give copies of an event to two queues with this queue's name in the inbox, as during a rename? */

@@ -40,6 +40,23 @@ void relmq__foreign_bindings_note(relmq__work_queue *q, const relmq__queue_rows 
 	(void) pthread_mutex_unlock(&q->foreign.lock);
 }
 
+relmq_code relmq__foreign_bindings_renew(
+    relmq__db *db, const relmq__settings *s, relmq__work_queue *q, relmq__error *err)
+{
+	relmq__queue_rows rows = { 0 };
+	relmq__bindings bindings = { 0 };
+
+	relmq_code code = relmq__queue_rows_read(db, &rows, err);
+	if (code == RELMQ_OK)
+		code = relmq__bindings_read(db, s, &bindings, err);
+	if (code == RELMQ_OK)
+		relmq__foreign_bindings_note(q, &rows, &bindings);
+
+	relmq__queue_rows_free(&rows);
+	relmq__bindings_free(&bindings);
+	return code;
+}
+
 static bool includes(const relmq__queue_binding *a, const relmq__queue_binding *b)
 {
 	return a->recorded && b->recorded && strcmp(a->exchange, b->exchange) == 0 &&

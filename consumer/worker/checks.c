@@ -145,6 +145,17 @@ static size_t admit_events(relmq__worker_context *w)
 	if (known > 0)
 		return known;
 
+	/* `relmq setup --bind-now` may have ended the guard since the last round. It does so before it binds. */
+	relmq__error err;
+	int64_t began_ms = relmq__now_ms();
+	relmq_code code = relmq__foreign_bindings_renew(&w->db, w->env->settings, w->transaction.queue, &err);
+	if (code == RELMQ_EDB) {
+		relmq__worker_db_failed(w, w->picked[0], relmq__now_ms() - began_ms, &err);
+		return 0;
+	}
+	if (!relmq__foreign_bindings_match(w->transaction.queue, w->picked[0]))
+		return 1;
+
 	relmq_delivery_reason(
 	    w->picked[0], "the consumer's file lacks this event's binding: replay it when the binding is back");
 	relmq__delivery_move(w->picked[0], RELMQ__DELIVERY_REJECT);

@@ -110,6 +110,18 @@ class NewBindings(Services):
         self.assertIn("created", self.call("relmq", "setup", "--bind-now", config=NEW))
         self.assertTrue(self.events())
 
+    def test_bind_now_holds_before_the_consumers_next_round(self):
+        self.configure(consumer={"workers": 1})
+        self.call("relmq", "setup", config=OLD)
+        first = self.consumer(OLD)
+        self.assertIn("postponed", self.call("relmq", "setup", config=NEW))
+        self.stop(first)
+        self.consumer(OLD, fail="agreement.round_ms=600000")  # its only round finds the guard
+
+        self.assertIn("created", self.call("relmq", "setup", "--bind-now", config=NEW))
+        self.start("relmq-publisher", config=NEW)
+        self.assertTrue(self.events())
+
     def test_prune_keeps_a_binding_while_its_replacement_is_postponed(self):
         old, wider = self.begin(OLD), self.service("ship", "order.*")
         self.assertIn("stays while a new one is postponed", self.call("relmq", "setup", "--prune", config=wider))
