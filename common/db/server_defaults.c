@@ -1,5 +1,5 @@
-/* db/server_defaults.c - reads a new session's variables, switches the isolation level and the time zone, and
- * names what differs. */
+/* db/server_defaults.c - reads a new session's variables, and switches the isolation level, the time zone and sql_mode
+ * for handlers. */
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -7,7 +7,6 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
-#include "base/fit.h"
 #include "base/hash.h"
 #include "db/session.h"
 
@@ -21,14 +20,16 @@ static const struct {
 	[RELMQ__LEVEL_READ_UNCOMMITTED] = { "READ-UNCOMMITTED", "READ UNCOMMITTED" },
 };
 
-/* The parts of sql_mode that can change a statement's result. relmq's own statements share the session, and its lexer
- * must end a quote where the server does, so a handler cannot follow them all. */
+/* The parts of sql_mode that can change a statement's result. A session for handlers always has the followed ones. */
 #define FOLLOWED_MODES                                                                            \
 	"PIPES_AS_CONCAT,NO_AUTO_VALUE_ON_ZERO,NO_UNSIGNED_SUBTRACTION,TIME_TRUNCATE_FRACTIONAL," \
-	"TIME_ROUND_FRACTIONAL,IGNORE_SPACE,REAL_AS_FLOAT,ALLOW_INVALID_DATES"
-#define UNFOLLOWED_MODES                                                                              \
-	"ANSI_QUOTES,NO_BACKSLASH_ESCAPES,ORACLE,MSSQL,EMPTY_STRING_IS_NULL,SIMULTANEOUS_ASSIGNMENT," \
-	"HIGH_NOT_PRECEDENCE,PAD_CHAR_TO_FULL_LENGTH"
+	"TIME_ROUND_FRACTIONAL,IGNORE_SPACE,REAL_AS_FLOAT,ALLOW_INVALID_DATES,PAD_CHAR_TO_FULL_LENGTH"
+/* relmq's statements in a handler's transaction mean the same with these, but not all its other statements do. Only a C
+ * handler gets them: for a `sql` handler, relmq's lexer must end a quote where the server does. */
+#define HELD_MODES "ANSI_QUOTES,NO_BACKSLASH_ESCAPES,MSSQL,SIMULTANEOUS_ASSIGNMENT,HIGH_NOT_PRECEDENCE"
+/* These would change the claim of a message too. */
+#define REFUSED_MODES    "ORACLE,EMPTY_STRING_IS_NULL"
+#define UNFOLLOWED_MODES HELD_MODES "," REFUSED_MODES
 
 /* Writes each of the `wanted` modes that `sql_mode` has, with a comma before it. No wanted name is part of another
  * mode's name. `out` has room for all of them. */
@@ -93,8 +94,8 @@ static relmq_code hash_globals(relmq__db *db, uint64_t *hash, relmq__error *err)
 {
 	MYSQL_RES *rows = NULL;
 	relmq_code code = relmq__db_askf(db, &rows, err,
-	    "SELECT CONCAT_WS(';', @@global.time_zone, @@global.%s, @@global.sql_mode, @@global.init_connect,"
-	    " @@global.max_allowed_packet, @@global.foreign_key_checks, @@global.unique_checks)",
+	    "SELECT CONCAT_WS(';', @@global.time_zone, @@global.system_time_zone, @@global.%s, @@global.sql_mode,"
+	    " @@global.init_connect, @@global.max_allowed_packet, @@global.foreign_key_checks, @@global.unique_checks)",
 	    db->is_mariadb ? "tx_isolation" : "transaction_isolation");
 
 	MYSQL_ROW row = code == RELMQ_OK ? mysql_fetch_row(rows) : NULL;
@@ -221,6 +222,35 @@ bool relmq__db_zone_has_summer_time(relmq__db *db, const char *zone)
 	return code == RELMQ_OK && offsets > 1;
 }
 
+/* --- sql_mode --------------------------------------------------------------------------------- */
+
+relmq_code relmq__db_hold_modes(relmq__db *db, bool on, relmq__error *err)
+{
+	char held[sizeof("," HELD_MODES)];
+	if (db->server_defaults.lacking_modes[0] == '\0' || on == db->has_all_modes)
+		return RELMQ_OK;
+
+	select_modes(held, on ? db->server_defaults.lacking_modes : "", HELD_MODES);
+	relmq_code code =
+	    relmq__db_runf(db, NULL, err, "SET sql_mode = CONCAT(%s, %s:text)", db->server_defaults.sql_mode, held);
+	if (code == RELMQ_OK)
+		db->has_all_modes = on;
+	return code;
+}
+
+relmq_code relmq__db_check_modes(const relmq__db *db, relmq__error *err)
+{
+	char refused[sizeof("," REFUSED_MODES)];
+	select_modes(refused, db->server_defaults.lacking_modes, REFUSED_MODES);
+	if (refused[0] == '\0')
+		return RELMQ_OK;
+
+	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
+	    "a C handler cannot get the server's sql_mode %s, so its statements could mean something else than in your"
+	    " application; remove that mode from the server's default, and let the application set it for its sessions",
+	    refused + 1);
+}
+
 /* --- the isolation level ---------------------------------------------------------------------- */
 
 relmq_code relmq__db_hold_level(relmq__db *db, relmq__isolation_level level, relmq__error *err)
@@ -248,9 +278,11 @@ relmq_code relmq__db_restore_level(relmq__db *db, const char *sql, size_t len, r
 	if (db->isolation.is_held || db->mysql == NULL)
 		return RELMQ_OK;
 
-	if (db->time_zone[0] != '\0') {
+	if (db->time_zone[0] != '\0' || db->has_all_modes) {
 		db->isolation.is_held = true; /* or the SET would come back here */
 		relmq_code code = relmq__db_hold_zone(db, "UTC", err);
+		if (code == RELMQ_OK)
+			code = relmq__db_hold_modes(db, false, err);
 		relmq__db_release_level(db);
 		if (code != RELMQ_OK)
 			return code;
@@ -267,19 +299,4 @@ relmq_code relmq__db_restore_level(relmq__db *db, const char *sql, size_t len, r
 	relmq_code code = relmq__db_hold_level(db, RELMQ__LEVEL_READ_COMMITTED, err);
 	relmq__db_release_level(db);
 	return code;
-}
-
-/* --- warnings --------------------------------------------------------------------------------- */
-
-void relmq__server_defaults_compare(const relmq__db *db, void (*warn)(const char *line))
-{
-	const char *modes = db->server_defaults.lacking_modes;
-	char line[sizeof(db->server_defaults.lacking_modes) + 200];
-	if (modes[0] == '\0')
-		return;
-
-	(void) relmq__fit_text(line, sizeof(line),
-	    "handlers run without the server's sql_mode %s; put a statement that relies on it into a procedure",
-	    modes + 1);
-	warn(line);
 }

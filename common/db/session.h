@@ -61,8 +61,8 @@ typedef struct relmq__db {
 	} state;
 	struct { /* what the session had when it was new; read only for handlers: see db/server_defaults.c */
 		relmq__isolation_level level;
-		char sql_mode[300];      /* a literal with the strict modes and those that a handler follows; or "" */
-		char lacking_modes[300]; /* those that a handler does not follow, each with a comma before it */
+		char sql_mode[320];      /* a literal with the strict modes and those that the session follows; or "" */
+		char lacking_modes[300]; /* those that it does not follow, each with a comma before it */
 		char time_zone[65];
 	} server_defaults;
 	struct { /* of the server's variables that a session takes only when it is new */
@@ -74,6 +74,7 @@ typedef struct relmq__db {
 		bool is_held;                 /* for a handler's transaction */
 	} isolation;
 	char time_zone[65]; /* a handler's zone, held and restored with the level; "": the session is in UTC */
+	bool has_all_modes; /* it has the lacking modes for a C handler; held and restored likewise */
 	struct {            /* see db/kept.c */
 		struct relmq__kept *newest;
 		size_t statements;
@@ -265,17 +266,19 @@ bool relmq__zone_is_utc(const char *zone);
 bool relmq__server_zone_differs(relmq__db *db);
 /** Whether the offset of a queue's zone changes within the coming year. */
 bool relmq__db_zone_has_summer_time(relmq__db *db, const char *zone);
-/** Sends nothing: the session returns to READ COMMITTED and UTC only before a statement that needs it. So a worker that
- *  runs one message after another sets the level once. */
+/** While `on`, the session also has the server's modes that change how a statement is read. Call after
+ *  relmq__db_hold_level(); they are held as long. Sends nothing if the server has no such mode. */
+[[nodiscard]] relmq_code relmq__db_hold_modes(relmq__db *db, bool on, relmq__error *err);
+/** @retval RELMQ_ECONFIG with RELMQ_F_FATAL: the server has a mode that relmq__db_hold_modes() cannot give */
+[[nodiscard]] relmq_code relmq__db_check_modes(const relmq__db *db, relmq__error *err);
+/** Sends nothing: the session returns to READ COMMITTED, UTC and its own modes only before a statement that needs it.
+ *  So a worker that runs one message after another sets the level once. */
 static inline void relmq__db_release_level(relmq__db *db)
 {
 	db->isolation.is_held = false;
 }
 /** For relmq__db_send(): returns to READ COMMITTED if `sql` needs that. */
 [[nodiscard]] relmq_code relmq__db_restore_level(relmq__db *db, const char *sql, size_t len, relmq__error *err);
-
-/** Calls `warn` for the modes of the server that a handler does not get. */
-void relmq__server_defaults_compare(const relmq__db *db, void (*warn)(const char *line));
 
 /* --- timeout.c ------------------------------------------------------------------------------- */
 

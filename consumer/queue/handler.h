@@ -58,8 +58,8 @@ struct relmq__handler {
 	/* sql, set by `check`: the statements reach no stored code and only InnoDB tables. So they take no named lock, and
 	 * a rollback undoes all that they did. */
 	atomic_bool is_self_contained;
-	/* sql, set by `check`: code that relmq may not read could leave a user variable, and the server would not tell. So
-	 * the session is reset after each message. */
+	/* sql, set by `check`: the handler could leave a user variable or another change, and the server or a proxy would
+	 * not tell. So the session is reset after each message. */
 	atomic_bool needs_reset;
 	const sigset_t *signal_mask; /* borrowed: a worker's while the application's code runs; NULL outside a worker */
 };

@@ -33,16 +33,16 @@ const char *relmq__handler_session_zone(const relmq__work_queue *q)
 	return runs_users_sql(q) ? q->settings->time_zone : "UTC";
 }
 
-void relmq__handler_session_compare(
-    const relmq__work_queue *queues, size_t count, relmq__db *db, void (*warn)(const char *line))
+relmq_code relmq__handler_session_check(const relmq__work_queue *q, relmq__db *db, relmq__error *err)
 {
-	bool any = false;
-	for (const relmq__work_queue *q = queues; q < queues + count; q++)
-		any = any || runs_users_sql(q);
-
-	if (any)
-		relmq__server_defaults_compare(db, warn);
+	relmq__error why = {};
+	relmq_code code = relmq__db_check_zone(db, relmq__handler_session_zone(q), &why);
+	if (code == RELMQ_OK && q->handler->ops->runs_user_code)
+		code = relmq__db_check_modes(db, &why);
+	return code == RELMQ_OK ? code : relmq__work_queue_error(q, &why, err);
 }
+
+void relmq__handler_session_compare(const relmq__work_queue *, size_t, relmq__db *, void (*)(const char *)) {}
 
 /* At its default, handler_timeout neither bounds a function, nor shortens the read time-out of a statement. */
 relmq__time_limit relmq__handler_session_limit(const relmq__work_queue *q, const relmq__mysql_settings *s)
@@ -97,7 +97,14 @@ static relmq_code track(relmq__db *db, relmq__error *err)
 	code = unless_refused(db, code);
 	if (code == RELMQ_OK)
 		relmq__db_note_feature(!db->state.tracked,
-		    "hides session tracking, so a SET in a trigger or function can reach later messages");
+		    "hides session tracking, so each message that may run a trigger or routine costs a reset");
+	return code;
+}
+
+relmq_code relmq__handler_session_is_tracked(relmq__db *db, bool *is_tracked, relmq__error *err)
+{
+	relmq_code code = db->state.tracked ? RELMQ_OK : track(db, err);
+	*is_tracked = db->state.tracked;
 	return code;
 }
 
@@ -201,6 +208,8 @@ relmq_code relmq__handler_session_begin(relmq__db *db, bool is_code, relmq__time
 	relmq_code code = relmq__db_hold_level(db, level, err);
 	if (code == RELMQ_OK)
 		code = relmq__db_hold_zone(db, zone, err);
+	if (code == RELMQ_OK)
+		code = relmq__db_hold_modes(db, is_code, err);
 
 	bool is_new = db->state.set_role[0] == '\0';
 	if (code == RELMQ_OK && is_new)
@@ -232,6 +241,7 @@ static void build_settings(relmq__db *db, relmq__buf *sql)
 	char settings[RELMQ__DB_SETTINGS_SIZE];
 	db->state.limit_ms = 0;
 	db->time_zone[0] = '\0';
+	db->has_all_modes = false;
 	relmq__buf_addf(sql, "%s" DEFAULTS(AS_ASSIGNMENT) ", %s = DEFAULT", relmq__db_settings_sql(db, settings),
 	    db->is_mariadb ? "max_statement_time" : "max_execution_time");
 }
@@ -336,6 +346,8 @@ static relmq_code reconnect(relmq__db *db, relmq__multi_query *multi, relmq__err
 	relmq__db_close(db);
 	relmq_code code = relmq__db_open(db, old.settings, old.usual_lock_wait_s, err);
 	db->globals = old.globals;
+	db->globals.compare_at_ms =
+	    relmq__min(old.globals.compare_at_ms, relmq__now_ms()); /* it may be another server */
 	memcpy(db->state.renew_locks, old.state.renew_locks, sizeof(old.state.renew_locks));
 	relmq__handler_session_add_locks(db, multi);
 	return code == RELMQ_OK ? run_what_works(db, multi, err) : code;

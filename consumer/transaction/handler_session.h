@@ -21,6 +21,8 @@
 /** Call between messages. Whether RELMQ__ASK_FOR_VARIABLES works, and finds no variable, such as one of
  *  init_connect. */
 [[nodiscard]] relmq_code relmq__handler_session_lists_variables(relmq__db *db, bool *lists, relmq__error *err);
+/** Call between messages. Whether the server, and any proxy, flags a statement that has changed the session. */
+[[nodiscard]] relmq_code relmq__handler_session_is_tracked(relmq__db *db, bool *is_tracked, relmq__error *err);
 
 /** The time-out of a queue's handler; 0 ms unless that is a `sql` or C handler. */
 relmq__time_limit relmq__handler_session_limit(const relmq__work_queue *q, const relmq__mysql_settings *s);
@@ -28,13 +30,16 @@ relmq__time_limit relmq__handler_session_limit(const relmq__work_queue *q, const
 relmq__isolation_level relmq__handler_session_level(const relmq__work_queue *q);
 /** The time zone of a queue's handler, for relmq__db_hold_zone(). */
 const char *relmq__handler_session_zone(const relmq__work_queue *q);
-/** Warns once of each setting of the server that a `sql` or C handler of these queues does not get. */
+/** Call for each new session. RELMQ_ECONFIG with RELMQ_F_FATAL: with this server's time zone or sql_mode, the queue's
+ *  handler could store wrong values. */
+[[nodiscard]] relmq_code relmq__handler_session_check(const relmq__work_queue *q, relmq__db *db, relmq__error *err);
+/** Does nothing: no setting of the server is left to warn of. */
 void relmq__handler_session_compare(
     const relmq__work_queue *queues, size_t count, relmq__db *db, void (*warn)(const char *line));
 
 /** From now on, db->state.changed tells whether the session was changed. Lends the session to code
- *  (db/multi_query.h), and holds level and zone (db/server_defaults.c). Only code may leave its transaction alone for
- *  long, so any other handler's session gets the short limit of silence. */
+ *  (db/multi_query.h), and holds level, zone and modes (db/server_defaults.c). Only code may leave its transaction
+ *  alone for long, so any other handler's session gets the short limit of silence. */
 [[nodiscard]] relmq_code relmq__handler_session_begin(relmq__db *db, bool is_code, relmq__time_limit limit,
     relmq__isolation_level level, const char *zone, relmq__error *err);
 /** Appends the question whether code has changed the session, and returns its position. */

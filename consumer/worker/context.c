@@ -85,19 +85,12 @@ int64_t relmq__worker_open_wait_ms(const relmq__worker_context *w)
 	return wait_ms > 0 || may_be_over ? wait_ms : relmq__outage_wait_ms(&w->outage);
 }
 
-static void log_warning(const char *line)
-{
-	LOG_WARN("worker", "%s", line);
-}
-
 static relmq_code check_queue(relmq__worker_context *w, const relmq__work_queue *q, relmq__error *err)
 {
 	relmq__error why = {};
 	relmq_code code = q->once_per.part_count > 0 ? relmq__once_check(&w->db, &why) : RELMQ_OK;
 	if (code == RELMQ_OK && q->settings->on_park == RELMQ__PARK_HOLD_KEY)
 		code = relmq__on_park_check(&w->db, &why);
-	if (code == RELMQ_OK)
-		code = relmq__db_check_zone(&w->db, relmq__handler_session_zone(q), &why);
 	if (code != RELMQ_OK)
 		return relmq__work_queue_error(q, &why, err);
 
@@ -152,16 +145,13 @@ static relmq_code check_once(relmq__worker_context *w, relmq__error *err)
 		relmq__work_queue_size_batches(&w->env->queues[i], &w->env->settings->consumer);
 		if (code == RELMQ_OK && atomic_load(&w->env->queues[i].handler->needs_reset))
 			LOG_INFO("worker",
-			    "queue %s: relmq may not read all routines of the handler, so each message gets a reset session"
-			    " and no batch, which is slower; see \"Change the session\" in the manual",
+			    "queue %s: relmq cannot see all that the handler does to its session, so each message gets a reset"
+			    " session and no batch, which is slower; see \"Change the session\" in the manual",
 			    w->env->queues[i].settings->queue);
 		if (code == RELMQ_OK)
 			relmq__share_check_rollback(w, &w->env->queues[i]);
 		put_off_schema(&w->env->queues[i], 0);
 	}
-
-	if (code == RELMQ_OK)
-		relmq__handler_session_compare(w->env->queues, w->env->queue_count, &w->db, log_warning);
 
 	if (code == RELMQ_OK)
 		code = relmq__sagas_fit(&w->db, w->env->settings, true, err);
@@ -204,6 +194,19 @@ static relmq_code check_handlers(relmq__worker_context *w, relmq__error *err)
 	return code;
 }
 
+/* Each session may be another server's, or follow a SET GLOBAL. What stops a consumer's start is an outage later, which
+ * costs no message an attempt. */
+static relmq_code check_server(relmq__worker_context *w, relmq__error *err)
+{
+	relmq_code code = RELMQ_OK;
+	for (size_t i = 0; i < w->env->queue_count && code == RELMQ_OK; i++)
+		code = relmq__handler_session_check(&w->env->queues[i], &w->db, err);
+
+	if (code == RELMQ_ECONFIG && atomic_load(&w->env->sessions->checked))
+		err->flags = RELMQ_F_RETRY;
+	return code;
+}
+
 static relmq_code open_and_check(relmq__worker_context *w, relmq__error *err)
 {
 	w->recoveries = atomic_load(&w->env->sessions->recoveries);
@@ -211,8 +214,14 @@ static relmq_code open_and_check(relmq__worker_context *w, relmq__error *err)
 
 	unsigned lock_wait_s = w->self->is_caller ? CALLER_LOCK_WAIT_S : RELMQ__LOCK_WAIT_S;
 	w->mysql = w->env->settings->mysql;
-	for (size_t i = 0; i < w->env->queue_count && !w->self->is_caller; i++) {
+
+	/* Only a session with a handler's time-out reads the server's defaults. A caller needs those if it is the worker
+	 * that checks the handlers, but it must not wait as long as they may. */
+	bool meets_handlers = !w->self->is_caller || !atomic_load(&w->env->sessions->checked);
+	for (size_t i = 0; i < w->env->queue_count && meets_handlers; i++) {
 		int64_t limit_ms = relmq__handler_session_limit(&w->env->queues[i], &w->mysql).ms;
+		if (w->self->is_caller)
+			limit_ms = relmq__min(limit_ms, w->mysql.read_timeout_ms);
 		if (limit_ms > w->mysql.handler_timeout_ms)
 			w->mysql.handler_timeout_ms = limit_ms;
 	}
@@ -223,6 +232,8 @@ static relmq_code open_and_check(relmq__worker_context *w, relmq__error *err)
 	if (code == RELMQ_OK)
 		code = relmq__needs_check_session(&w->env->sessions->needs, RELMQ__DAEMON_CONSUMER, &w->db,
 		    w->env->settings, atomic_load(&w->env->sessions->checked), err);
+	if (code == RELMQ_OK && meets_handlers)
+		code = check_server(w, err);
 	if (code == RELMQ_OK)
 		relmq__claimer_opened(&w->external.claimer);
 	if (code == RELMQ_OK)

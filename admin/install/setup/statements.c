@@ -27,6 +27,8 @@ void relmq__setup_statements(const relmq__settings *s)
 		    db.mysql != NULL ? RELMQ_OK : relmq__db_open_any(&db, &mysql, LOCK_WAIT_S, false, &err);
 		if (code == RELMQ_OK)
 			code = relmq__db_check_zone(&db, q->time_zone, &err);
+		if (code == RELMQ_OK && q->handler.kind != RELMQ__HANDLER_SQL)
+			code = relmq__db_check_modes(&db, &err);
 		if (code == RELMQ_OK && q->handler.kind == RELMQ__HANDLER_SQL)
 			code = relmq__consumer_prepare(q, &db, warn, &err);
 
@@ -39,7 +41,5 @@ void relmq__setup_statements(const relmq__settings *s)
 		}
 	}
 
-	if (db.mysql != NULL)
-		relmq__server_defaults_compare(&db, warn);
 	relmq__db_close(&db);
 }

@@ -182,6 +182,16 @@ static bool reads_assigned_column(const relmq__sql_tokens *s, int list)
 	return false;
 }
 
+/* In that mode, text functions treat NULL and '' alike, LENGTH() counts characters, and the type DATE has a time. */
+static bool differs_in_oracle_mode(const relmq__sql_tokens *s, int i)
+{
+	static const char functions[] =
+	    "CONCAT DECODE LENGTH LPAD RPAD TRIM LTRIM RTRIM SUBSTR SUBSTRING MID REPLACE REGEXP_REPLACE";
+	if (relmq__sql_among(s, i, "DATE"))
+		return relmq__sql_among(s, i - 1, "AS ,") && relmq__sql_among(s, i + 1, ")");
+	return relmq__sql_among(s, i, "||") || (relmq__sql_among(s, i, functions) && relmq__sql_among(s, i + 1, "("));
+}
+
 static bool lacks_mode(const relmq__db *db, const char *mode)
 {
 	return strstr(db->server_defaults.lacking_modes, mode) != NULL;
@@ -205,7 +215,7 @@ static const char *mode_of_token(const relmq__sql_tokens *s, int i, const relmq_
 		return "HIGH_NOT_PRECEDENCE";
 	if (lacks_mode(db, "SIMULTANEOUS_ASSIGNMENT") && begins_assignments && reads_assigned_column(s, i))
 		return "SIMULTANEOUS_ASSIGNMENT";
-	if (lacks_mode(db, "ORACLE") && relmq__sql_among(s, i, "||")) /* there it takes NULL for '' */
+	if (lacks_mode(db, "ORACLE") && differs_in_oracle_mode(s, i))
 		return "ORACLE";
 	return NULL;
 }

@@ -131,7 +131,8 @@ relmq_code relmq__sql_check_self_contained(
 		return relmq__fail_nomem(err);
 
 	relmq_code code = RELMQ_OK;
-	if (statement->may_end || has_foreign_effect(db, &s))
+	bool sets_session = relmq__sql_among(&s, 1, "SET") && statement->results != RELMQ__MULTI_VARIABLES;
+	if (statement->may_end || sets_session || has_foreign_effect(db, &s))
 		*is_self_contained = false;
 	if (*is_self_contained)
 		code = check_tables(db, &s, is_self_contained, err);

@@ -287,7 +287,7 @@ static relmq_code read_schema(relmq__handler *base, relmq__db *db, relmq__error 
 {
 	const sql_handler *h = (const sql_handler *) base;
 	relmq_code code = RELMQ_OK;
-	bool has_hidden_code = false, lists_variables = false;
+	bool has_hidden_code = false, lists_variables = false, is_tracked = true;
 	bool locks_rows = false, is_self_contained = !base->calls_procedures;
 
 	for (statements *s = h->sets; s < h->sets + h->count && code == RELMQ_OK; s++) {
@@ -300,10 +300,12 @@ static relmq_code read_schema(relmq__handler *base, relmq__db *db, relmq__error 
 	}
 	if (code == RELMQ_OK && has_hidden_code)
 		code = relmq__handler_session_lists_variables(db, &lists_variables, err);
+	if (code == RELMQ_OK && !is_self_contained)
+		code = relmq__handler_session_is_tracked(db, &is_tracked, err);
 	if (code != RELMQ_OK)
 		return code;
 
-	atomic_store(&base->needs_reset, has_hidden_code && !lists_variables);
+	atomic_store(&base->needs_reset, (has_hidden_code && !lists_variables) || !is_tracked);
 	atomic_store(&base->inserts_lock_rows, locks_rows);
 	atomic_store(&base->is_self_contained, is_self_contained);
 	return RELMQ_OK;

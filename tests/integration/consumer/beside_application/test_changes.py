@@ -1,6 +1,6 @@
 """What a consumer has concluded from the schema or a server's variable changes while the consumer runs."""
 
-from .shop import Shop
+from .shop import KINDS, Shop
 
 AT_ONCE = "worker.schema_ms=1,session.globals_ms=1"
 
@@ -59,3 +59,20 @@ class Changes(Shop):
         self.handle(1)
         self.assertEqual(self.last_value(), "+05:00 READ-COMMITTED")
         self.assertNotIn("cannot be used", self.process.log())
+
+    def test_a_handler_without_a_time_zone_waits_while_the_server_is_not_in_utc(self):
+        hours_off = "TIMESTAMPDIFF(HOUR, UTC_TIMESTAMP(), NOW())"
+        self.set_global("time_zone", "+00:00")
+        for kind in KINDS:
+            self.run_queue(f"INSERT INTO seen (n, value) VALUES (:payload.n, {hours_off})", kind=kind, max_attempts=1)
+            self.sql("SET GLOBAL time_zone = '+05:00'")
+            self.write(1)
+            self.until(lambda: "time zone +05:00 is not UTC" in self.process.log() or
+                       self.number("SELECT SUM(n) FROM seen"))
+            self.assertEqual(self.number("SELECT SUM(n) FROM seen"), 0, kind)
+
+            self.sql("SET GLOBAL time_zone = '+00:00'")
+            self.written += 1
+            self.until_done(self.written)
+            self.stop(self.process)
+            self.sql("DELETE FROM seen")

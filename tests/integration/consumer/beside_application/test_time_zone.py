@@ -177,6 +177,17 @@ class TimeZone(Shop):
         self.run_with(NOON)
         self.assertEqual(self.column("n"), ["0"])
 
+    def test_a_queue_with_concurrency_does_not_keep_another_from_being_checked(self):
+        """Its worker may be the first that has a session."""
+        calls = {"queue": "calls", "concurrency": 2, "handler": {"kind": "exec", "command": ["cat"]}}
+        self.set_global("sql_mode", "ANSI_QUOTES")
+        for keys, refusal in ({}, "is not UTC"), ({"time_zone": "UTC"}, "something else"):
+            self.use('DO "a"', workers=1, **keys)
+            self.configure(consumer={"queues": [*self.config["consumer"]["queues"], calls]})
+            self.call("relmq", "setup")
+            for _ in range(10):
+                self.assertIn(refusal, self.call("relmq-consumer", status=2))
+
     def test_a_time_of_the_repeated_hour_gets_its_instant_or_is_parked(self):
         back_s = 1824944400  # 2027-10-31T01:00:00Z
         keys = {"time_zone": self.new_zone(1806537600, back_s), "max_attempts": 1}

@@ -1,5 +1,6 @@
 """Compares a handler's session with a new session, variable by variable."""
 
+from tests.integration.interceptor import error, intercept
 from tests.rig import SOURCE
 
 from .shop import KINDS, Shop
@@ -42,11 +43,59 @@ class Variables(Shop):
                                   not (name.startswith("session_track_") and "session_track_*" in text)], [], file)
 
     def test_a_handler_follows_the_sql_mode_and_stays_strict(self):
-        self.set_global("sql_mode", "PIPES_AS_CONCAT,ANSI_QUOTES")
+        self.sql("CREATE TABLE codes (code CHAR(4)); INSERT INTO codes VALUES ('a')")
+        self.set_global("sql_mode", "PIPES_AS_CONCAT,ANSI_QUOTES,PAD_CHAR_TO_FULL_LENGTH")
         for kind in KINDS:
-            self.assertIn("ANSI_QUOTES;", self.use("INSERT INTO seen VALUES (2 || :payload.n, @@sql_mode)", kind=kind))
-            self.assertIn("ANSI_QUOTES;", self.run_one())
-            self.assertRegex(self.sql("SELECT * FROM seen"), "^21 .*STRICT_ALL_TABLES")
+            said = self.use("INSERT INTO seen SELECT LENGTH(code) || :payload.n, @@sql_mode FROM codes", kind=kind)
+            self.assertNotIn("sql_mode", said + self.run_one())
+            self.assertRegex(self.sql("SELECT * FROM seen"), "^41 .*STRICT_ALL_TABLES")
+
+    def test_a_c_handlers_statements_mean_what_they_mean_in_the_application(self):
+        self.keep_session()
+        modes = "ANSI_QUOTES,NO_BACKSLASH_ESCAPES,HIGH_NOT_PRECEDENCE"
+        statements = ["INSERT INTO seen VALUES ('a', 'b')", 'UPDATE seen SET value = "name"',
+                      r"UPDATE seen SET name = CONCAT(LENGTH('\n'), NOT 1 BETWEEN -5 AND 5)"]
+        expected = "21 a"
+        if "MariaDB" in self.sql("SELECT VERSION()"):
+            modes, expected = modes + ",SIMULTANEOUS_ASSIGNMENT,MSSQL", "a 21"
+            statements.append("UPDATE [seen] SET name = value, value = name")
+        self.set_global("sql_mode", modes)
+
+        for kind, batch_max in ("plugin", 1), ("plugin", 10), ("step", 1):
+            self.use("DELETE FROM seen", *statements, kind=kind, workers=1, batch_max=batch_max,
+                     once_per="business_key")
+            self.sql("DELETE FROM message_inbox")
+            self.write(*range(5))
+            process = self.start("relmq", "run")
+            self.until_done(5)
+            self.stop(process)
+            self.assertEqual(self.sql("SELECT * FROM seen"), expected, kind)
+            self.assertNotIn("changes its session", process.log())
+
+    def test_a_sql_handler_does_not_get_the_modes_of_a_c_handler_beside_it(self):
+        self.keep_session()
+        self.set_global("sql_mode", "NO_BACKSLASH_ESCAPES")
+        store = "INSERT INTO seen VALUES ('{}', LOCATE('BACKSLASH', @@sql_mode) > 0)"
+        self.use(store.format("c"), kind="plugin", workers=1)
+        other = {"queue": "other", "handler": {"kind": "sql", "statements": [store.format("sql")]}}
+        self.configure(consumer={"queues": [*self.config["consumer"]["queues"], other]})
+        self.call("relmq", "setup")
+
+        self.start("relmq", "run")
+        for turn in range(3):
+            self.write(turn)
+            self.sql("INSERT INTO message_outbox (routing_key, payload) VALUES ('other', '{}')")
+            self.until_done(2 * turn + 2)
+        self.assertEqual(self.sql("SELECT DISTINCT * FROM seen ORDER BY 1"), "c 1\nsql 0")
+
+    def test_a_c_handler_is_refused_if_it_cannot_get_a_mode(self):
+        if "MariaDB" not in self.sql("SELECT VERSION()"):
+            return  # MySQL has neither mode
+        self.keep_session()
+        for mode in "ORACLE", "EMPTY_STRING_IS_NULL":
+            self.set_global("sql_mode", mode)
+            for said in self.use("DO 0", kind="plugin"), self.call("relmq-consumer", status=2):
+                self.assertIn(f"queue q: a C handler cannot get the server's sql_mode {mode},", said)
 
     def test_a_statement_that_relies_on_a_mode_that_it_lacks_is_refused(self):
         self.keep_session()
@@ -56,6 +105,8 @@ class Variables(Shop):
         if "MariaDB" in self.sql("SELECT VERSION()"):
             cases += [("EMPTY_STRING_IS_NULL", "UPDATE seen SET value = ''", "UPDATE seen SET value = NULL"),
                       ("ORACLE", "UPDATE seen SET value = name || value", "UPDATE seen SET value = name"),
+                      ("ORACLE", "UPDATE seen SET value = CONCAT(name, value)", "UPDATE seen SET value = UPPER(name)"),
+                      ("ORACLE", "DO CAST(NOW() AS DATE)", "DO DATE(NOW())"),
                       ("SIMULTANEOUS_ASSIGNMENT", "UPDATE seen SET name = value, value = name",
                        "UPDATE seen SET value = name, name = 'a' WHERE value = 'b'")]
 
@@ -67,4 +118,20 @@ class Variables(Shop):
 
     def test_what_init_connect_sets_is_named_too(self):
         self.set_global("init_connect", "SET sql_mode = 'ANSI_QUOTES', time_zone = '+02:00'")
-        self.assertRegex(self.use("DO 0"), r"time zone \+02:00.*\n.*sql_mode ANSI_QUOTES")
+        self.assertIn("time zone +02:00", self.use("DO 0"))
+        self.assertIn("sql_mode ANSI_QUOTES", self.use('DO "a"', time_zone="UTC"))
+
+    def test_a_set_reaches_no_later_message_although_a_proxy_hides_session_tracking(self):
+        intercept(self, "mysql").at("session_track_state_change", error(), times=1000)
+        self.sql("CREATE TRIGGER sets AFTER INSERT ON seen FOR EACH ROW SET div_precision_increment = 9;"
+                 "CREATE TABLE plain LIKE seen")
+
+        store = "INSERT INTO {} VALUES (:payload.n, @@div_precision_increment)"
+        for table, more in ("seen", []), ("plain", ["SET @@div_precision_increment = 9"]):
+            self.use(store.format(table), *more, workers=1, batch_max=10)
+            self.sql("DELETE FROM message_inbox")
+            self.write(*range(10))
+            process = self.start("relmq", "run")
+            self.until_done(10)
+            self.stop(process)
+            self.assertEqual(self.sql(f"SELECT DISTINCT value FROM {table}"), "4", table)
