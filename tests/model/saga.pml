@@ -392,6 +392,8 @@ end:
 #define AWAITS_COMMAND (saga == RUNNING)
 #define AWAITS_UNDO (saga == UNDOING && !skipped[at])
 #define AWAITS_SKIP (saga == UNDOING && skipped[at])
+/* An undo whose consumer was killed after the call is back in its queue, where no restore reaches it. */
+#define IS_REDELIVERED(i) (undid[i] && !undo_row[i] && undoer[i] == IDLE && !parked_undos[i])
 
 /* The row goes back, and the outbox with it. The participants and the queues stay as they are. */
 proctype restore()
@@ -414,7 +416,7 @@ end:
 	atomic {
 		if /* the newest message may not have left the outbox */
 		:: AWAITS_COMMAND && commands[at] > 0 -> commands[at]--
-		:: AWAITS_UNDO && undos[at] > 0 -> undos[at]--
+		:: AWAITS_UNDO && undos[at] > IS_REDELIVERED(at) -> undos[at]--
 		:: AWAITS_SKIP && skip_orders[at] > 0 -> skip_orders[at]--
 		:: true
 		fi;
