@@ -42,8 +42,6 @@ relmq_code relmq__handler_session_check(const relmq__work_queue *q, relmq__db *d
 	return code == RELMQ_OK ? code : relmq__work_queue_error(q, &why, err);
 }
 
-void relmq__handler_session_compare(const relmq__work_queue *, size_t, relmq__db *, void (*)(const char *)) {}
-
 /* At its default, handler_timeout neither bounds a function, nor shortens the read time-out of a statement. */
 relmq__time_limit relmq__handler_session_limit(const relmq__work_queue *q, const relmq__mysql_settings *s)
 {

@@ -33,9 +33,6 @@ const char *relmq__handler_session_zone(const relmq__work_queue *q);
 /** Call for each new session. RELMQ_ECONFIG with RELMQ_F_FATAL: with this server's time zone or sql_mode, the queue's
  *  handler could store wrong values. */
 [[nodiscard]] relmq_code relmq__handler_session_check(const relmq__work_queue *q, relmq__db *db, relmq__error *err);
-/** Does nothing: no setting of the server is left to warn of. */
-void relmq__handler_session_compare(
-    const relmq__work_queue *queues, size_t count, relmq__db *db, void (*warn)(const char *line));
 
 /** From now on, db->state.changed tells whether the session was changed. Lends the session to code
  *  (db/multi_query.h), and holds level, zone and modes (db/server_defaults.c). Only code may leave its transaction

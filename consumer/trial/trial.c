@@ -173,7 +173,7 @@ static relmq_code run_in_transaction(relmq__trial *t, relmq_delivery *d, relmq__
 	const relmq__handler *h = t->queue.handler;
 	bool lasts = false;
 
-	relmq_code code = relmq__db_check_zone(&t->db, relmq__handler_session_zone(&t->queue), err);
+	relmq_code code = relmq__handler_session_check(&t->queue, &t->db, err);
 	if (code == RELMQ_OK)
 		code = relmq__work_queue_check(&t->queue, &t->db, err);
 	if (code == RELMQ_OK && kind_of(t) == RELMQ__HANDLER_SQL)
@@ -260,7 +260,6 @@ static relmq_code run_with_database(relmq__trial *t, relmq_delivery *d, relmq__t
 	relmq_code code = relmq__db_open_any(&t->db, &t->mysql, RELMQ__TRIAL_LOCK_WAIT_S, true, err);
 	if (code == RELMQ_OK && !t->has_compared) {
 		compare_with_consumers(t);
-		relmq__handler_session_compare(&t->queue, 1, &t->db, say_note);
 		if (kind_of(t) == RELMQ__HANDLER_SQL)
 			relmq__handler_sql_warn(t->queue.handler, t->queue.settings, &t->db, say_note);
 	}

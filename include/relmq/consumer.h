@@ -98,7 +98,8 @@ typedef enum relmq_verdict {
  *
  *   - time_zone is UTC, also for NOW(), unless the queue has the key `time_zone`. A server in another zone requires
  *     that key. relmq cannot see which zone the application's driver chooses.
- *   - sql_mode is strict, and lacks modes such as ANSI_QUOTES, because relmq's own statements share the session.
+ *   - sql_mode is always strict. A server whose default has ORACLE or EMPTY_STRING_IS_NULL is refused, because
+ *     relmq's own statements share the session.
  *   - Text is UTF-8, as after SET NAMES utf8mb4: character_set_client, character_set_connection, character_set_results
  *     and collation_connection.
  *   - innodb_lock_wait_timeout and lock_wait_timeout are at most 10 s, so that one lock does not stop other keys.
