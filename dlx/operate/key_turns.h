@@ -1,5 +1,5 @@
-/* dlx/operate/key_turns.h - replays the dead letters of a key in their order, where they do not lie in it. A message that is
- * replayed and fails again is parked behind the later ones of its key, which would then overtake it.
+/* dlx/operate/key_turns.h - replays the dead letters of a key in their order, even if they lie in another. A message
+ * that is replayed and fails again is parked behind the later ones of its key, which would then overtake it.
  *
  * A walk holds back each message that comes before its turn, and further walks replay those. That needs one more walk
  * for each time that a key's order jumps back, and 50 bytes for each dead letter with a key. One thread. */

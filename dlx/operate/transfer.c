@@ -24,6 +24,10 @@
 
 enum { BATCH = 50, RECEIVE_MS = 3000 };
 
+/* SQL conditions. Each takes the message's relmq__type_hash(). */
+#define HAS_OTHER_TYPE      RELMQ__SQL_TYPES_DIFFER("type_hash", "NULLIF(%u, 0)")
+#define COPY_HAS_OTHER_TYPE RELMQ__SQL_TYPES_DIFFER("copy_type_hash", "NULLIF(%u, 0)")
+
 static void on_arrival(void *transfer, uint64_t tag, const relmq__msg *msg)
 {
 	(void) tag;
@@ -63,12 +67,10 @@ static relmq_code find_effect(relmq__transfer *t, relmq__msg *m, int64_t *found,
 
 	int64_t answer = NOT_DONE;
 	relmq_code code = relmq__db_number(t->db, NOT_DONE, &answer, err,
-	    "SELECT IF(payload_hash <> %llu OR " RELMQ__SQL_TYPES_DIFFER("type_hash",
-	        "NULLIF(%u, 0)") ", %d, %d)"
-	                         " FROM message_inbox"
-	                         " WHERE state = " RELMQ__SQL_INBOX_DONE
-	                         " AND (consumer = %s:bytes AND msg_id = %.*s:bytes OR consumer = %s:bytes AND msg_id = %s:bytes)"
-	                         " ORDER BY 1 DESC LIMIT 1",
+	    "SELECT IF(payload_hash <> %llu OR " HAS_OTHER_TYPE ", %d, %d) FROM message_inbox"
+	    " WHERE state = " RELMQ__SQL_INBOX_DONE
+	    " AND (consumer = %s:bytes AND msg_id = %.*s:bytes OR consumer = %s:bytes AND msg_id = %s:bytes)"
+	    " ORDER BY 1 DESC LIMIT 1",
 	    (unsigned long long) hash, relmq__type_hash(m), OTHER_PAYLOAD, SAME_PAYLOAD, t->inbox, RELMQ__BYTES(id),
 	    name, claim);
 
@@ -93,10 +95,8 @@ static relmq_code find_drop(relmq__transfer *t, const relmq__msg *m, int64_t las
 	return relmq__db_number(t->db, 0, found, err,
 	    "SELECT 1 FROM message_failure WHERE consumer = %s:bytes AND msg_id = %.*s:bytes"
 	    " AND state = " RELMQ__SQL_FAILURE_DROPPED " AND (%d AND queue = %s:bytes AND copy_created_us = %lld"
-	    " OR %d AND copy_hash = %llu"
-	    " AND (" RELMQ__SQL_TYPES_DIFFER("copy_type_hash", "NULLIF(%u, 0)") ") IS NOT TRUE"
-	                                                                        " AND " RELMQ__TIMESTAMP_US(
-	                                                                            "state_at") " >= %lld)",
+	    " OR %d AND copy_hash = %llu AND (" COPY_HAS_OTHER_TYPE ") IS NOT TRUE"
+	    " AND " RELMQ__TIMESTAMP_US("state_at") " >= %lld)",
 	    t->inbox, RELMQ__BYTES(m->props.message_id), t->shares_inbox, to, created_us, may_be_copy,
 	    (unsigned long long) relmq__payload_hash(m->body.bytes, m->body.len), relmq__type_hash(m), written_us);
 }

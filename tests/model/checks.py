@@ -466,10 +466,10 @@ for suffix, faults in (("", 0), ("_large", 1)):
     saga("restore" + suffix, "a restore at any moment", hazards=RESTORES, FAULTS=faults)
     saga("restore_external" + suffix, "... with exec and http participants", hazards=RESTORES, EXTERNAL=1,
          FAULTS=faults)
-    saga("restore_skip" + suffix, "... and a skip", hazards=RESTORED + " CRASH PARKING", SKIPS=1, FAULTS=faults)
     saga("restore_optional" + suffix, "... and an optional first step", hazards=RESTORES, OPTIONAL=0b01, FAULTS=faults)
     saga("restore_mail" + suffix, "... and an optional last step without an undo", OPTIONAL=0b10, WITH_UNDO=0b101,
          hazards=RESTORED + " TWICE CRASH PARKING", FAULTS=faults)
+saga("restore_skip", "... and a skip", hazards=RESTORES, SKIPS=1, FAULTS=0)  # a fault would need over 1.5 GB
 saga("restore_undo_fails", "... and an undo that fails", hazards="RESTORE SLOW PARKING")
 
 saga_without("LATE_UNDOES_FEW", "a time-out undoes no later step", "LEFTOVER", RESTORED)

@@ -1,8 +1,9 @@
 /* records/message/conflict.h - the headers that mark a message as a conflict, and the one that lets it run.
  *
- * A conflict has the id of a finished message, and another payload, type or, as an event without a type, routing key. Or it has that message's step of once_per,
- * and another payload. It is parked. The mark stays on the message, so a consumer parks it again however it comes back,
- * unless a person has forced the replay. Knows no database and no connection. */
+ * A conflict has the id of a finished message, and another payload or type; for an event without a type, its routing
+ * key counts. Or it has that message's step of once_per, and another payload. It is parked. The mark stays on the
+ * message, so a consumer parks it again however it comes back, unless a person has forced the replay. Knows no database
+ * and no connection. */
 #ifndef RELMQ_RECORDS_MESSAGE_CONFLICT_H
 #define RELMQ_RECORDS_MESSAGE_CONFLICT_H
 

@@ -129,16 +129,12 @@ Test(worker_errors, a_duplicate_is_acked_although_its_last_run_asked_for_a_pause
 	expect_end("done", "done=a1");
 }
 
-Test(worker_errors, a_token_that_cannot_be_deleted_after_a_deadlock_acks_nothing)
+Test(worker_errors, a_deadlock_after_the_handlers_commit_repeats_nothing)
 {
 	worker_open(C_HANDLER, "");
-	create_trigger("refuses BEFORE DELETE ON message_inbox " REFUSE);
 	during_call = meet_deadlock;
 	(void) give("a1", "commit");
-	(void) run_turns(1);
-	expect_now("kept", "effects=a1");
-	admin_sql(&e, "DROP TRIGGER refuses");
-	expect_end("done", "effects=a1,a1 done=a1"); /* a handler that commits takes effect at least once */
+	expect_end("FOR_PARKING", "effects=a1");
 }
 
 static void record_start_elsewhere(void)

@@ -135,13 +135,13 @@ Test(worker_faults, a_command_that_an_earlier_service_has_committed, QUICK)
 	}
 }
 
-/* Such a handler takes effect at least once. */
+/* If a fault comes between its commit and the record of that, the message is parked. */
 Test(worker_faults, a_handler_that_commits)
 {
 	worker_open(C_HANDLER, "");
 	while (next_round()) {
 		(void) give("a1", "commit");
-		EXPECT(ends_as("done", "effects=a1 done=a1") || ends_as("done", "effects=a1,a1 done=a1"));
+		EXPECT(ends_as("done", "effects=a1 done=a1") || ends_as("FOR_PARKING", "effects=a1"));
 	}
 }
 
@@ -150,7 +150,8 @@ Test(worker_faults, a_handler_that_commits_and_fails, QUICK)
 	worker_open(C_HANDLER, "");
 	while (next_round()) {
 		(void) give("a1", "commit, retry");
-		EXPECT(ends_as("DEFERRED", "effects=a1 waiting=a1") || ends_as("DEFERRED", "effects=a1,a1 waiting=a1"));
+		/* After a lost session, the message is parked by the claim of its retry. */
+		EXPECT(ends_as("FOR_PARKING", "effects=a1") || ends_as("DEFERRED", "effects=a1 waiting=a1"));
 	}
 }
 
@@ -310,6 +311,7 @@ Test(worker_faults, a_command_and_an_undo_that_are_given_up)
 {
 	worker_open(C_HANDLER, "");
 	while (next_round()) {
+		env_sql(&e, "INSERT INTO message_inbox (consumer, msg_id) VALUES ('commands', 't/order/pay')");
 		give("s/order/pay", "reject")->worker.isolated = true;
 		(void) give("t/order/pay/undo", "reject");
 		EXPECT(ends_as("ANSWERED FOR_PARKING", "done=t/order/pay answers=failed,undo-failed"));

@@ -127,7 +127,9 @@ class HiddenProcedures(Defaults):
         process = self.start("relmq", "run")
         self.until_sql(PARKED, 1)
 
-        self.call("relmq", "parked", "replay", "--yes")
+        self.assertIn("may be committed", self.call("relmq", "parked", "replay", "--yes", status=1))
+        self.start("relmq", "parked", "watch")
+        self.sql("UPDATE message_parked SET replay_at = NOW(6)")
         self.until(lambda: process.log().count("is not run again"), 2)
         self.until_sql(PARKED + " WHERE replayed_at IS NULL", 1)
         self.assertEqual(self.sql(EFFECTS), "100")

@@ -153,9 +153,8 @@ Test(step_on, a_function_that_fails_in_a_transaction_of_its_own_runs_again)
 	relmq__db_close(&service);
 	env_session(&e, &service);
 	o = (order){ .first = "ROLLBACK AND CHAIN", .then = WORK, .verdict = RELMQ_DONE };
-	for (int i = 0; i < 2; i++)
-		cr_expect_eq(take("order-1", "pay", &o), RELMQ_OK, "%s", api_err.text);
-	cr_expect_eq(worked(), 1);
+	cr_expect_eq(take("order-1", "pay", &o), RELMQ_EREFUSED, "the rollback may have undone a part of its work");
+	cr_expect_eq(worked() + step_rows(), 0);
 }
 
 typedef struct rival {
