@@ -191,7 +191,7 @@ static bool shows_warnings(const batch *b, const step *s)
 	const statement *st = &s->set->all[s->index];
 	int64_t warns_until_ms = atomic_load(&st->warns_until_ms);
 
-	if (!st->takes_values)
+	if (!relmq__sql_heeds_warnings(st))
 		return false;
 	if (b->n > 1 || is_last(s))
 		return relmq__now_ms() < warns_until_ms;
@@ -250,7 +250,7 @@ static bool add_statement(batch *b, step *s, size_t same, bool stepwise)
 
 	/* A statement that goes by itself is asked for its warnings afterwards, if that resets no count. */
 	bool count_is_read = s->index + 1 < s->set->count && st[1].reads_row_count;
-	bool shows = stepwise ? count_is_read && st->takes_values : shows_warnings(b, s);
+	bool shows = stepwise ? count_is_read && relmq__sql_heeds_warnings(st) : shows_warnings(b, s);
 
 	b->has_saved_count = shows && count_is_read;
 	if (b->has_saved_count)

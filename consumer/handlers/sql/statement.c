@@ -95,6 +95,16 @@ static bool sets_only_user_variables(relmq__sql_token set, const char *end)
 	return true;
 }
 
+/* The IGNORE of a DELETE does not count: all that it can be meant for is to keep the rows that others refer to. */
+static bool has_ignore(relmq__sql_token verb, const char *end)
+{
+	relmq__sql_token t = next_outer_word(verb, end);
+	if (relmq__sql_is_word(t, "LOW_PRIORITY") || relmq__sql_is_word(t, "HIGH_PRIORITY") ||
+	    relmq__sql_is_word(t, "DELAYED"))
+		t = next_outer_word(t, end);
+	return writes(verb) && !relmq__sql_is_word(verb, "DELETE") && relmq__sql_is_word(t, "IGNORE");
+}
+
 /* Notes whether the statement may end the transaction. A write or a SELECT cannot: functions and triggers can neither
  * commit nor return rows. DO can, because on MariaDB it hides a deadlock, which rolls back. */
 static void note_verb(relmq__sql_statement *s)
@@ -105,6 +115,7 @@ static void note_verb(relmq__sql_statement *s)
 	bool sets_its_own = sets && *next.at == '@' && strcasestr(sql, "autocommit") == NULL;
 
 	s->counts_changes = writes(verb);
+	s->ignores = has_ignore(verb, end);
 	s->may_end = !writes(verb) && !relmq__sql_is_word(verb, "SELECT") && !sets_its_own;
 
 	if (relmq__sql_is_word(verb, "CALL"))

@@ -24,6 +24,7 @@ typedef struct relmq__sql_statement {
 	bool merges_elements; /* one INSERT can store many elements of the array */
 	bool counts_changes;  /* an INSERT, UPDATE, DELETE or REPLACE */
 	bool takes_values;    /* uses parameters or variables */
+	bool ignores;         /* an INSERT or UPDATE with IGNORE, which turns errors into warnings */
 	bool reads_a_count;   /* uses ROW_COUNT() or FOUND_ROWS(), so nothing may run right before it */
 	bool reads_row_count; /* uses ROW_COUNT(), which a SHOW WARNINGS before it would reset */
 	bool may_end;         /* the statement may end the transaction, as a CALL may */
@@ -36,6 +37,12 @@ typedef struct relmq__sql_statement {
 	relmq__sql_type *types; /* under the lock: one for each use */
 	_Atomic int64_t types_until_ms;
 } relmq__sql_statement;
+
+/** Whether a warning of the statement can fail its message. */
+static inline bool relmq__sql_heeds_warnings(const relmq__sql_statement *s)
+{
+	return s->takes_values || s->ignores;
+}
 
 /** Parses a statement; no I/O. RELMQ_ECONFIG. On failure nothing is left to close. `variables`: see carry.h. */
 [[nodiscard]] relmq_code relmq__sql_statement_open(

@@ -48,15 +48,54 @@ static bool changes_a_value(long number)
 	return false;
 }
 
-/* Reads the result of SHOW WARNINGS. RELMQ_EINVAL, with the server's words: a value was cut, clipped or misread.
+/* The SQLSTATE of the error that IGNORE has turned into this warning. NULL: the warning stands for no error, or for the
+ * duplicate key that IGNORE is meant to skip. */
+static const char *state_of_ignored(unsigned number)
+{
+	enum { MARIADB_CHECK_FAILED = 4025 };
+
+	switch (number) {
+	case ER_NO_REFERENCED_ROW:
+	case ER_NO_REFERENCED_ROW_2:
+	case ER_ROW_IS_REFERENCED:
+	case ER_ROW_IS_REFERENCED_2:
+	case MARIADB_CHECK_FAILED:
+		return "23000";
+	case ER_SUBQUERY_NO_1_ROW:
+		return "21000";
+	case ER_DIVISION_BY_ZERO:
+		return "22012";
+	case ER_NO_PARTITION_FOR_GIVEN_VALUE_SILENT:
+	case ER_ROW_DOES_NOT_MATCH_GIVEN_PARTITION_SET:
+		return "HY000";
+	default:
+		return relmq__db_cause_of(number, "") != RELMQ__CAUSED_BY_UNKNOWN ? "HY000" : NULL;
+	}
+}
+
+/* Reads the result of SHOW WARNINGS, and fails with the server's words. RELMQ_EINVAL: a value was cut, clipped or
+ * misread. RELMQ_EDB: the error that the statement would have had without its IGNORE.
  * Ignores the level Note, which tells of a computed result that its column rounded, as the statement intends. */
-static relmq_code read_warnings(MYSQL_RES *rows, relmq__error *err)
+static relmq_code read_warnings(MYSQL_RES *rows, const statement *st, relmq__error *err)
 {
 	enum { LEVEL, NUMBER, TEXT };
-	for (MYSQL_ROW row; (row = mysql_fetch_row(rows)) != NULL;)
-		if (strcmp(row[LEVEL], "Note") != 0 && changes_a_value(strtol(row[NUMBER], NULL, 10)))
+
+	for (MYSQL_ROW row; (row = mysql_fetch_row(rows)) != NULL;) {
+		int number = (int) strtol(row[NUMBER], NULL, 10);
+		if (strcmp(row[LEVEL], "Note") == 0)
+			continue;
+		if (changes_a_value(number))
 			return relmq__fail(
 			    err, RELMQ_EINVAL, 0, "the server changed a value, warning %s: %s", row[NUMBER], row[TEXT]);
+
+		const char *state = st->ignores ? state_of_ignored((unsigned) number) : NULL;
+		if (state != NULL) {
+			relmq_code code = relmq__fail_from(err, RELMQ_EDB, 0, RELMQ_FROM_MYSQL, number,
+			    "error %d: %s; IGNORE may skip only a duplicate key", number, row[TEXT]);
+			(void) snprintf(err->sqlstate, sizeof(err->sqlstate), "%s", state);
+			return code;
+		}
+	}
 	return RELMQ_OK;
 }
 
@@ -194,7 +233,7 @@ static bool check_warnings(batch *b, size_t i)
 	bool shown = was_asked && next < b->multi.done;
 	MYSQL_RES *rows = shown ? b->multi.results[next].rows : NULL;
 	if (rows != NULL)
-		code = read_warnings(rows, &err);
+		code = read_warnings(rows, &s.set->all[s.index], &err);
 	if (rows != NULL && mysql_num_rows(rows) == 0)
 		code = relmq__fail(&err, RELMQ_EINVAL, 0,
 		    "the server hides a warning, so it may have changed a value; set its max_error_count above 0");
@@ -213,7 +252,8 @@ static bool check_result(batch *b, size_t i)
 		b->observer->ran(
 		    &step_at(b, i)->set->all[step_at(b, i)->index], step_at(b, i)->element, &b->multi.results[i]);
 
-	if (b->multi.results[i].warnings > 0 && step_at(b, i)->set->all[step_at(b, i)->index].takes_values) {
+	if (b->multi.results[i].warnings > 0 &&
+	    relmq__sql_heeds_warnings(&step_at(b, i)->set->all[step_at(b, i)->index])) {
 		if (!check_warnings(b, i))
 			return false;
 	}

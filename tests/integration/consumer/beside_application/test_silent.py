@@ -1,0 +1,75 @@
+"""Statements that the server reports as a success, although a message's effect is lost or wrong."""
+
+import json
+
+from .shop import Shop
+
+DONE = "SELECT COUNT(*) FROM message_inbox WHERE state = 1"
+PARKED = "SELECT COUNT(*) FROM message_parked"
+
+
+class Silent(Shop):
+    servers = ("mysql",)
+
+    def send(self, payload):
+        self.sql("INSERT INTO message_outbox (routing_key, business_key, payload) VALUES ('q', UUID(), %s)", payload)
+
+    def create(self, definition):
+        """relmq may read what its own account has defined."""
+        self.session().cursor().execute(f"CREATE DEFINER = {self.config['mysql']['user']} {definition}")
+
+    def is_mariadb(self):
+        return "MariaDB" in self.sql("SELECT VERSION()")
+
+    def until_parked_for(self, reason):
+        self.until(lambda: reason in self.capture("relmq", "parked", "list", "--json").stdout)
+
+    def expect_to_wait(self, statement, repair):
+        """Three messages wait as the database's fault, and are done after the repair."""
+        self.use(statement, max_attempts=2, tiers=["100ms"])
+        self.write(1, 2, 3)
+        self.start("relmq", "run", fail="breaker.refusal_ms=1,worker.schema_ms=100")
+        self.until(lambda: "statement-fails" in self.capture("relmq", "status", "--json", status=(0, 3)).stdout)
+        self.assertEqual(self.number(DONE), 0)
+
+        self.sql(repair)
+        self.until_done(3)
+        self.assertEqual(self.number(PARKED), 0)
+
+
+class Ignore(Silent):
+    def test_a_missing_foreign_key_is_retried_and_a_duplicate_is_skipped(self):
+        self.sql("CREATE TABLE orders (id INT PRIMARY KEY); INSERT INTO orders VALUES (1);"
+                 "CREATE TABLE paid (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES orders (id))")
+        self.use("INSERT IGNORE INTO paid VALUES (:payload.n)", max_attempts=2, tiers=["100ms"])
+        self.write(1, 2, 1)
+        self.start("relmq", "run")
+        self.until_parked_for("error 1452")
+        self.until_done(2)
+        self.assertEqual(self.number(PARKED), 1)
+
+    def test_a_check_fails_the_message(self):
+        self.sql("CREATE TABLE paid (id INT CHECK (id > 0))")
+        self.use("INSERT IGNORE INTO paid VALUES (:payload.n)", max_attempts=1)
+        self.write(-1)
+        self.start("relmq", "run")
+        self.until_sql(PARKED, 1)
+
+    def test_messages_wait_for_a_partition(self):
+        self.sql("CREATE TABLE paid (id INT) PARTITION BY RANGE (id) (PARTITION p VALUES LESS THAN (1))")
+        self.expect_to_wait("INSERT IGNORE INTO paid VALUES (:payload.n)", "ALTER TABLE paid REMOVE PARTITIONING")
+        self.assertEqual(self.number("SELECT SUM(id) FROM paid"), 6)
+
+    def test_messages_wait_for_the_default_of_a_column(self):
+        self.sql("CREATE TABLE paid (id INT, tenant INT NOT NULL)")
+        self.expect_to_wait("INSERT IGNORE INTO paid (id) VALUES (:payload.n)",
+                            "ALTER TABLE paid ALTER tenant SET DEFAULT 7")
+        self.assertEqual(self.number("SELECT SUM(tenant) FROM paid"), 21)
+
+    def test_a_statement_without_a_parameter_cuts_no_value(self):
+        self.sql("CREATE TABLE staged (code TEXT); CREATE TABLE codes (code CHAR(2))")
+        self.use("INSERT INTO staged VALUES (:payload.n)", "INSERT IGNORE INTO codes SELECT code FROM staged",
+                 "DELETE FROM staged", isolation="read committed")
+        self.write("summer")
+        self.start("relmq", "run")
+        self.until_parked_for("the server changed a value")
