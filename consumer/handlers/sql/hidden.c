@@ -232,6 +232,91 @@ static void mark_hidden_uses(search *s, relmq__sql_set *set)
 		}
 }
 
+/* --- a variable that holds a document ---------------------------------------------------------- */
+
+/* The variable that gets the parameter as it is, by SET or SELECT .. INTO. An END token if there is none. */
+static token variable_of(const relmq__sql_statement *st, const relmq__sql_part *param)
+{
+	relmq__sql_tokens s;
+	(void) relmq__sql_tokens_read(&s, &st->text); /* without memory there are no tokens, and no variable */
+
+	int i = 1, name = 0;
+	while (i <= s.count && s.nodes[i].token.at != param->text)
+		i++;
+	if (relmq__sql_among(&s, i - 1, "= :=") && relmq__sql_among(&s, i - 3, "SET SELECT DO ,"))
+		name = i - 2;
+	else if (relmq__sql_among(&s, i - 1, "SELECT") && relmq__sql_among(&s, i + 1, "INTO"))
+		name = i + 2;
+
+	token t = relmq__sql_at(&s, name).token;
+	free(s.nodes);
+	return *t.at == '@' ? t : (token){ RELMQ__SQL_END, "", 0 };
+}
+
+/* Whether the variable is an argument of a function whose name begins with `prefix`. */
+static bool is_argument(const char *code, token variable, const char *prefix)
+{
+	const char *end = code + strlen(code);
+	uint64_t calls =
+	    0; /* a bit for each open bracket, the innermost lowest; set if it belongs to such a function */
+	token before = { RELMQ__SQL_BLANK, code, 0 };
+
+	for (token t = next(before, end); t.kind != RELMQ__SQL_END; before = t, t = next(t, end)) {
+		bool is_variable = t.len == variable.len && strncasecmp(t.at, variable.at, t.len) == 0;
+		if (is_variable && (calls & 1) != 0 && (relmq__sql_is(before, '(') || relmq__sql_is(before, ',')))
+			return true;
+
+		if (relmq__sql_is(t, '('))
+			calls = calls << 1 | (strncasecmp(before.at, prefix, strlen(prefix)) == 0);
+		else if (relmq__sql_is(t, ')'))
+			calls >>= 1;
+	}
+	return false;
+}
+
+/* The first code in which the parameter, by way of a variable, is an argument of such a function; or NULL. */
+static const unit *find_reader(
+    const relmq__sql_reach *reach, const relmq__sql_statement *st, const relmq__sql_part *param, const char *prefix)
+{
+	token variable = variable_of(st, param);
+
+	for (size_t i = 0; variable.kind != RELMQ__SQL_END && i < reach->count; i++)
+		if (is_argument(reach->units[i].text, variable, prefix))
+			return &reach->units[i];
+	return NULL;
+}
+
+/* A body that is read as JSON must be decompressed, and lose its byte order mark. */
+static void mark_parsed_bodies(const relmq__sql_reach *reach, relmq__sql_set *set)
+{
+	for (relmq__sql_statement *st = set->all; st < set->all + set->count; st++)
+		for (size_t i = 0; i < st->text.count; i++) {
+			const relmq__sql_part *part = &st->text.parts[i];
+			if (part->kind == RELMQ__SQL_PAYLOAD && find_reader(reach, st, part, "JSON") != NULL)
+				st->uses[i].parsed = true;
+		}
+}
+
+static void refuse_json_table(const relmq__sql_reach *reach, const relmq__sql_set *set, relmq__sql_needs *needs)
+{
+	for (const relmq__sql_statement *st = set->all; st < set->all + set->count; st++)
+		for (const relmq__sql_part *part = st->text.parts; part < st->text.parts + st->text.count; part++) {
+			const unit *u =
+			    part->kind != RELMQ__SQL_TEXT ? find_reader(reach, st, part, "JSON_TABLE") : NULL;
+			if (u == NULL)
+				continue;
+
+			needs->refused_statement = u->statement;
+			(void) relmq__fail(&needs->refusal, RELMQ_ECONFIG, RELMQ_F_FATAL,
+			    "JSON_TABLE on a variable that holds %.*s rounds a value that does not fit, or makes it NULL;"
+			    " use \"for_each\", which refuses the message",
+			    (int) part->len, part->text);
+			return;
+		}
+}
+
+/* --- what the statements need ------------------------------------------------------------------ */
+
 /* Replaces set->found, unless the code that the statements lead to needs the same as before. */
 static relmq_code renew_needs(const relmq__sql_reach *reach, relmq__sql_set *set, relmq__error *err)
 {
@@ -241,7 +326,8 @@ static relmq_code renew_needs(const relmq__sql_reach *reach, relmq__sql_set *set
 		relmq__sql_add_assigned(&now.clear, reach->units[i].text);
 		now.reads_id = now.reads_id || has_word(reach->units[i].text, "LAST_INSERT_ID");
 	}
-	(void) relmq__sql_reach_check(reach, &now.refused_statement, &now.refusal);
+	if (relmq__sql_reach_check(reach, &now.refused_statement, &now.refusal) == RELMQ_OK)
+		refuse_json_table(reach, set, &now);
 
 	const relmq__sql_needs *before = relmq__sql_set_needs(set);
 	bool is_same = !now.clear.failed && now.reads_id == before->reads_id &&
@@ -275,8 +361,10 @@ relmq_code relmq__sql_hidden_find(relmq__db *db, relmq__sql_set *set, relmq__err
 	s.code = relmq__sql_reach_find(&reach, db, set->all, set->count, err);
 	if (s.code == RELMQ_OK)
 		s.code = renew_needs(&reach, set, err);
-	if (s.code == RELMQ_OK)
+	if (s.code == RELMQ_OK) {
 		mark_hidden_uses(&s, set);
+		mark_parsed_bodies(&reach, set);
+	}
 
 	relmq__sql_reach_free(&reach);
 	return s.code;

@@ -21,11 +21,11 @@ typedef enum relmq__sql_role {
 
 typedef struct relmq__sql_use {
 	relmq__sql_role role;
-	bool computed;     /* an operand of arithmetic; `role`, if set, is that of the sum around it */
-	bool guarded;      /* in a branch of IF or CASE, so the statement may not use every value */
-	bool quoted;       /* in NULLIF(.., ''), where the number 0 would be equal to '' */
-	bool parsed;       /* an argument of a JSON function, CAST or CONVERT */
-	bool is_converted; /* inside CONVERT_TZ(), whose author expects a time in UTC */
+	bool computed;      /* an operand of arithmetic; `role`, if set, is that of the sum around it */
+	bool guarded;       /* in a branch of IF or CASE, so the statement may not use every value */
+	bool quoted;        /* in NULLIF(.., ''), where the number 0 would be equal to '' */
+	atomic_bool parsed; /* an argument of a JSON function, CAST or CONVERT, also by way of a variable */
+	bool is_converted;  /* inside CONVERT_TZ(), whose author expects a time in UTC */
 	/* SELECTs without rows that reveal the type of the other operand, or of the column that an UPDATE sets. Each
 	 * takes its tables from one query block, the innermost first. The first that the server accepts counts. */
 	char *probes[RELMQ__SQL_PROBES_MAX];

@@ -73,3 +73,18 @@ class Ignore(Silent):
         self.write("summer")
         self.start("relmq", "run")
         self.until_parked_for("the server changed a value")
+
+
+class Documents(Silent):
+    def test_a_variable_loses_its_byte_order_mark_only_if_it_is_read_as_json(self):
+        self.sql("CREATE TABLE documents (n INT, raw BLOB)")
+        self.use("SET @doc = :payload, @raw = :payload", "INSERT INTO documents VALUES (JSON_VALUE(@doc, '$.n'), @raw)")
+        body = b"\xef\xbb\xbf" + json.dumps({"n": 7}).encode()
+        self.send(body)
+        self.start("relmq", "run")
+        self.until_sql("SELECT n, HEX(raw) FROM documents", f"7 {body.hex().upper()}")
+
+    def test_json_table_on_a_variable_with_a_parameter_is_refused(self):
+        read = "SELECT SUM(n) FROM JSON_TABLE(@doc, '$[*]' COLUMNS (n INT PATH '$')) j"
+        self.assertIn("statement 2: JSON_TABLE on a variable", self.use("SET @doc = :payload.lines", read))
+        self.assertNotIn("JSON_TABLE", self.use("SET @doc = JSON_ARRAY(1, 2)", read))
