@@ -2,39 +2,52 @@
  *
  * MySQL then gives each new row the highest value of the column's type, and reports only a duplicate key. In every
  * language of the server, that error quotes the value and then 'TABLE.INDEX'. A message can repeat the same value in
- * another column, so the schema must decide. */
+ * another column, so the schema must decide. The values of a key of several columns are joined by "-". */
 #include "db/cause.h"
 
 #include <string.h>
 
 typedef struct integer_type {
-	const char *highest; /* with its quotes */
+	const char *highest;
 	const char *name;
 	bool is_unsigned;
 } integer_type;
 
 /* A BIGINT UNSIGNED has an error of its own. */
 static const integer_type types[] = {
-	{ "'127'", "tinyint", false },
-	{ "'255'", "tinyint", true },
-	{ "'32767'", "smallint", false },
-	{ "'65535'", "smallint", true },
-	{ "'8388607'", "mediumint", false },
-	{ "'16777215'", "mediumint", true },
-	{ "'2147483647'", "int", false },
-	{ "'4294967295'", "int", true },
-	{ "'9223372036854775807'", "bigint", false },
+	{ "127", "tinyint", false },
+	{ "255", "tinyint", true },
+	{ "32767", "smallint", false },
+	{ "65535", "smallint", true },
+	{ "8388607", "mediumint", false },
+	{ "16777215", "mediumint", true },
+	{ "2147483647", "int", false },
+	{ "4294967295", "int", true },
+	{ "9223372036854775807", "bigint", false },
 };
 
-/* `key` is the rest of the error behind the value. The cause is not known if the schema cannot be read.
- * The error names no database, so another one answers only if the session's has no table of that name. */
-static relmq__db_cause ask_schema(relmq__db *db, const integer_type *type, const char *key)
+/* The start of the last quoted text, or NULL. */
+static const char *find_key(const char *text)
 {
-	const char *table = strchr(key, '\'');
-	if (table == NULL)
-		return RELMQ__CAUSED_BY_MESSAGE;
-	table++;
+	const char *closing = strrchr(text, '\'');
+	const char *opening = closing != NULL ? memrchr(text, '\'', (size_t) (closing - text)) : NULL;
+	return opening != NULL ? opening + 1 : NULL;
+}
 
+static bool has_value(const char *text, const char *value)
+{
+	for (const char *at = strstr(text, value); at != NULL; at = strstr(at + 1, value)) {
+		char before = at > text ? at[-1] : ' ', behind = at[strlen(value)];
+		if ((before == '\'' || before == '-') && (behind == '\'' || behind == '-'))
+			return true;
+	}
+	return false;
+}
+
+/* `table` is the error from TABLE.INDEX on. The cause is not known if the schema cannot be read.
+ * The error names no database, so another one answers only if the session's has no table of that name. */
+static relmq__db_cause ask_schema(relmq__db *db, const integer_type *type, const char *table)
+{
 	const NET last = db->mysql->net;
 	const relmq__db_class class = db->class;
 	relmq__error ignored;
@@ -62,11 +75,14 @@ static relmq__db_cause ask_schema(relmq__db *db, const integer_type *type, const
 relmq__db_cause relmq__db_find_cause(relmq__db *db, unsigned error_number, const char *sqlstate, const char *text)
 {
 	bool may_have_run_out = error_number == ER_DUP_ENTRY && !db->is_mariadb && !relmq__db_is_signal(sqlstate);
+	const char *key = may_have_run_out ? find_key(text) : NULL;
 
-	for (size_t i = 0; may_have_run_out && i < sizeof(types) / sizeof(types[0]); i++) {
-		const char *value = strstr(text, types[i].highest);
-		if (value != NULL)
-			return ask_schema(db, &types[i], value + strlen(types[i].highest));
+	for (size_t i = 0; key != NULL && i < sizeof(types) / sizeof(types[0]); i++) {
+		if (!has_value(text, types[i].highest))
+			continue;
+		relmq__db_cause cause = ask_schema(db, &types[i], key);
+		if (cause != RELMQ__CAUSED_BY_MESSAGE)
+			return cause;
 	}
 	return relmq__db_cause_of(error_number, sqlstate);
 }

@@ -180,7 +180,8 @@ static bool is_last(const step *s)
 {
 	const statement *st = &s->set->all[s->index];
 	return s->index + 1 == s->set->count && st->counts_changes && !st->text.repeats && !s->set->may_end &&
-	    relmq__sql_set_needs(s->set)->clear.len == 0 && !relmq__sql_set_needs(s->set)->has_hidden_code;
+	    relmq__sql_set_needs(s->set)->clear.len == 0 && relmq__sql_set_needs(s->set)->ask_ids.len == 0 &&
+	    !relmq__sql_set_needs(s->set)->has_hidden_code;
 }
 
 /* Whether SHOW WARNINGS must follow the statement, because the next one wipes its warnings. Without it, a warning costs
@@ -392,6 +393,10 @@ static void add_message(batch *b, relmq__sql_set *set, size_t same, bool stepwis
 
 	if (relmq__sql_set_needs(set)->has_hidden_code && b->db->state.lists_variables)
 		relmq__sql_step_add_own(b, s, RELMQ__STEP_VARIABLES, RELMQ__ASK_FOR_VARIABLES);
+
+	const relmq__buf *ask_ids = &relmq__sql_set_needs(set)->ask_ids;
+	if (ask_ids->len > 0)
+		relmq__sql_step_add_own(b, s, RELMQ__STEP_IDS, ask_ids->data);
 
 	if (guarded)
 		relmq__sql_step_add_own(b, s, RELMQ__STEP_END_GUARD, RELMQ__SAVEPOINT_RELEASE);

@@ -22,6 +22,7 @@ typedef enum relmq__sql_trust {
 typedef struct relmq__sql_needs {
 	bool reads_id;        /* some statement, routine or trigger may call LAST_INSERT_ID() */
 	relmq__buf clear;     /* the SET that follows each message, and clears its user variables; or empty */
+	relmq__buf ask_ids;   /* the query that follows each message: see relmq__sql_reach; or empty */
 	bool has_hidden_code; /* a routine or trigger that relmq may not read can assign other variables */
 	relmq__error refusal; /* why the statements must not run; its code is RELMQ_OK if they may */
 	size_t refused_statement;
@@ -111,6 +112,7 @@ typedef enum relmq__sql_step_role {
 	RELMQ__STEP_SAVED_COUNT,
 	RELMQ__STEP_WARNINGS,
 	RELMQ__STEP_VARIABLES,
+	RELMQ__STEP_IDS,
 	RELMQ__STEP_CLOCK_GUARD,
 	RELMQ__STEP_SAVEPOINT,
 	RELMQ__STEP_END_GUARD,

@@ -329,13 +329,19 @@ static relmq_code renew_needs(const relmq__sql_reach *reach, relmq__sql_set *set
 	if (relmq__sql_reach_check(reach, &now.refused_statement, &now.refusal) == RELMQ_OK)
 		refuse_json_table(reach, set, &now);
 
+	if (reach->ask_ids.len > 0)
+		relmq__buf_adds(&now.ask_ids, reach->ask_ids.data);
+
 	const relmq__sql_needs *before = relmq__sql_set_needs(set);
-	bool is_same = !now.clear.failed && now.reads_id == before->reads_id &&
+	bool lacks_memory = now.clear.failed || now.ask_ids.failed;
+	bool is_same = !lacks_memory && now.reads_id == before->reads_id &&
 	    now.has_hidden_code == before->has_hidden_code && strcmp(now.refusal.text, before->refusal.text) == 0 &&
-	    strcmp(relmq__buf_text(&now.clear), relmq__buf_text(&before->clear)) == 0;
-	relmq__sql_needs *kept = is_same || now.clear.failed ? NULL : malloc(sizeof(*kept));
+	    strcmp(relmq__buf_text(&now.clear), relmq__buf_text(&before->clear)) == 0 &&
+	    strcmp(relmq__buf_text(&now.ask_ids), relmq__buf_text(&before->ask_ids)) == 0;
+	relmq__sql_needs *kept = is_same || lacks_memory ? NULL : malloc(sizeof(*kept));
 	if (kept == NULL) {
 		relmq__buf_free(&now.clear);
+		relmq__buf_free(&now.ask_ids);
 		return is_same ? RELMQ_OK : relmq__fail_nomem(err);
 	}
 
@@ -349,6 +355,7 @@ void relmq__sql_hidden_free(relmq__sql_set *set)
 	for (relmq__sql_needs *needs = set->found, *next; needs != NULL; needs = next) {
 		next = needs->replaced;
 		relmq__buf_free(&needs->clear);
+		relmq__buf_free(&needs->ask_ids);
 		free(needs);
 	}
 }

@@ -34,6 +34,7 @@ typedef struct search {
 	size_t statement;   /* the one that is being followed */
 	const char *schema; /* of the code that is being read, for its names without a database */
 	bool is_called;     /* that code is a statement of the handler, or a procedure that it calls */
+	bool catches;       /* that code declares an error handler, which may hide a duplicate key */
 	relmq_code code;
 	relmq__error *err;
 } search;
@@ -76,8 +77,11 @@ static void add_target(
 		s->reach->has_hidden_code = true;
 }
 
-static void add_table(void *s, const relmq__sql_tokens *tokens, relmq__sql_span table, unsigned events)
+static void add_table(void *arg, const relmq__sql_tokens *tokens, relmq__sql_span table, unsigned events)
 {
+	search *s = arg;
+	if (s->catches && (events & RELMQ__SQL_INSERTS) != 0)
+		events |= RELMQ__SQL_SKIPS;
 	add_target(s, TABLE, events, tokens, table);
 }
 
@@ -161,21 +165,34 @@ static void add_unit(search *s, const target *origin, const char *text)
 
 	s->schema = origin != NULL ? origin->schema : "";
 	s->is_called = origin == NULL || origin->is_called;
+	s->catches = origin != NULL && strcasestr(text, "HANDLER") != NULL;
 	bool prepares = strcasestr(text, "PREPARE") != NULL || strcasestr(text, "IMMEDIATE") != NULL;
 	read_code(s, text, text + strlen(text), prepares);
 }
 
 /* --- looking names up ------------------------------------------------------------------------- */
 
+/* Runs and frees `sql`. NULL: the server has refused the query, or s->code has a failure. */
+static MYSQL_RES *ask(search *s, relmq__buf *sql)
+{
+	relmq__error why = {};
+	MYSQL_RES *rows = NULL;
+	relmq_code code = s->code == RELMQ_OK ? relmq__db_ask(s->db, sql, &rows, &why) : RELMQ_OK;
+	relmq__buf_free(sql);
+
+	if (code != RELMQ_OK && (code != RELMQ_EDB || s->db->class != RELMQ__DB_PERMANENT)) {
+		s->code = code;
+		if (s->err != NULL)
+			*s->err = why;
+	}
+	return rows;
+}
+
 /* Runs `select` for the rows whose columns `schema` and `name` name the target. NULL: a failure, or the server has
  * refused the query, which hides the code. Without the "=", MariaDB would read every database's folder. */
 static MYSQL_RES *look_up(search *s, const char *select, const char *schema, const char *name, const target *t)
 {
 	relmq__buf sql = { 0 };
-	relmq__error why = {};
-	MYSQL_RES *rows = NULL;
-	if (s->code != RELMQ_OK)
-		return NULL;
 
 	relmq__buf_addf(&sql, "%s WHERE %s = ", select, schema);
 	if (t->schema[0] != '\0')
@@ -188,16 +205,9 @@ static MYSQL_RES *look_up(search *s, const char *select, const char *schema, con
 		relmq__sql_addf(&sql, " AND LOWER(%s) = LOWER(%s:text) AND ROUTINE_TYPE = %s:text", name, t->name,
 		    t->kind == PROCEDURE ? "PROCEDURE" : "FUNCTION");
 
-	relmq_code code = relmq__db_ask(s->db, &sql, &rows, &why);
-	relmq__buf_free(&sql);
-
-	if (code == RELMQ_EDB && s->db->class == RELMQ__DB_PERMANENT) {
+	MYSQL_RES *rows = ask(s, &sql);
+	if (rows == NULL)
 		s->reach->has_hidden_code = true;
-	} else if (code != RELMQ_OK) {
-		s->code = code;
-		if (s->err != NULL)
-			*s->err = why;
-	}
 	return rows;
 }
 
@@ -227,6 +237,7 @@ static void follow_view(search *s, const target *t)
 	relmq__sql_tokens tokens;
 
 	s->schema = t->schema;
+	s->catches = false;
 	if (row == NULL || row[0] == NULL || row[0][0] == '\0') {
 		s->reach->has_hidden_code = true; /* the tables behind the view may have triggers */
 	} else if (read_tokens(s, row[0], row[0] + strlen(row[0]), &copy, &tokens)) {
@@ -258,6 +269,29 @@ static void follow_triggers(search *s, const target *t)
 	mysql_free_result(rows);
 }
 
+/* Extends reach->ask_ids by the table's AUTO_INCREMENT column, if the account may read it. A BIGINT is left out: no
+ * table counts that far, so it is not worth a query for each message. */
+static void watch_ids(search *s, const target *t)
+{
+	enum { SCHEMA, COLUMN, HIGHEST };
+	MYSQL_RES *rows = look_up(s,
+	    "SELECT TABLE_SCHEMA, COLUMN_NAME, IF(LOCATE('auto_increment', EXTRA) AND LOCATE('select', PRIVILEGES),"
+	    " ELT(FIELD(DATA_TYPE, 'tinyint', 'smallint', 'mediumint', 'int'), 255, 65535, 16777215, 4294967295)"
+	    " DIV IF(LOCATE('unsigned', COLUMN_TYPE), 1, 2), NULL) FROM information_schema.COLUMNS",
+	    "TABLE_SCHEMA", "TABLE_NAME", t);
+
+	for (MYSQL_ROW row; (row = next_row(rows)) != NULL;) {
+		if (row[HIGHEST] == NULL)
+			continue;
+		relmq__buf *sql = &s->reach->ask_ids;
+		relmq__sql_addf(sql, "%sSELECT CONCAT(%s:text, '.', %s:text) FROM %s:name.%s:name WHERE %s:name = %s",
+		    sql->len > 0 ? " UNION ALL " : "", t->name, row[COLUMN], row[SCHEMA], t->name, row[COLUMN],
+		    row[HIGHEST]);
+		s->targets.failed |= sql->failed;
+	}
+	mysql_free_result(rows);
+}
+
 /* A temporary table is left out, because it ends with the session's reset. */
 static void follow_table(search *s, const target *t)
 {
@@ -275,6 +309,10 @@ static void follow_table(search *s, const target *t)
 		    row[SCHEMA], t->name, row[ENGINE]);
 		s->reach->lasting.statement = s->statement;
 	}
+
+	bool takes_duplicates = (t->events & RELMQ__SQL_INSERTS) != 0 && t->events != RELMQ__SQL_INSERTS;
+	if (takes_duplicates && !s->db->is_mariadb)
+		watch_ids(s, t);
 
 	if (row != NULL && strcmp(row[TYPE], "VIEW") == 0)
 		follow_view(s, t);
@@ -314,4 +352,5 @@ void relmq__sql_reach_free(relmq__sql_reach *reach)
 		free(reach->units[i].text);
 	}
 	free(reach->units);
+	relmq__buf_free(&reach->ask_ids);
 }

@@ -22,6 +22,10 @@ typedef struct relmq__sql_reach {
 		char text[600]; /* as "shop.log, a MyISAM table"; "": there is none */
 		size_t statement;
 	} lasting;
+	/* Once an AUTO_INCREMENT column has run out, MySQL gives each new row the highest id. An upsert, REPLACE or IGNORE
+	 * takes that for an ordinary duplicate, and its result does not differ. This query names each column that such a
+	 * statement fills and that holds its highest id. Empty if there is none to ask for. */
+	relmq__buf ask_ids;
 } relmq__sql_reach;
 
 /** Fills a zeroed `reach`, which must be freed in any case. Fails after an outage or a conflict. */
@@ -33,7 +37,12 @@ void relmq__sql_reach_free(relmq__sql_reach *reach);
 
 /* Finds the tables that a statement writes, by its tokens alone. */
 
-enum { RELMQ__SQL_INSERTS = 1, RELMQ__SQL_UPDATES = 2, RELMQ__SQL_DELETES = 4 };
+enum {
+	RELMQ__SQL_INSERTS = 1,
+	RELMQ__SQL_UPDATES = 2,
+	RELMQ__SQL_DELETES = 4,
+	RELMQ__SQL_SKIPS = 8 /* no trigger has this event: a duplicate key may go without an error */
+};
 
 /** `table` is the name with its database, if it has one. `events` are those for which its triggers may run. */
 typedef void (*relmq__sql_write_fn)(void *arg, const relmq__sql_tokens *s, relmq__sql_span table, unsigned events);

@@ -118,7 +118,7 @@ void relmq__sql_step_add_own(batch *b, step s, relmq__sql_step_role r, const cha
 	relmq__buf_reset(b->sql);
 	relmq__buf_adds(b->sql, sql);
 
-	if (r == RELMQ__STEP_WARNINGS || r == RELMQ__STEP_VARIABLES)
+	if (r == RELMQ__STEP_WARNINGS || r == RELMQ__STEP_VARIABLES || r == RELMQ__STEP_IDS)
 		relmq__sql_step_add(b, s, RELMQ__MULTI_ROWS);
 	else if (r == RELMQ__STEP_OWN || r == RELMQ__STEP_CLOCK_GUARD || r == RELMQ__STEP_SAVED_COUNT)
 		relmq__sql_step_add(b, s, RELMQ__MULTI_VARIABLES);
@@ -269,6 +269,24 @@ static bool check_result(batch *b, size_t i)
 	return false;
 }
 
+/* Each row names a column that has run out. The message may have changed or skipped the row with the last id instead of
+ * adding its own. */
+static bool check_ids(batch *b, size_t i)
+{
+	const step *s = step_at(b, i);
+	MYSQL_ROW row = b->multi.results[i].rows != NULL ? mysql_fetch_row(b->multi.results[i].rows) : NULL;
+	if (row == NULL)
+		return true;
+
+	relmq_delivery *d = b->ds[s->message];
+	d->handler.cause = RELMQ__CAUSED_BY_DATABASE;
+	relmq_delivery_reason(d,
+	    "the AUTO_INCREMENT column %s has run out, so each new row would count as a duplicate; give it a larger type",
+	    row[0]);
+	relmq__sql_batch_fail(b, s->message, RELMQ_RETRY, s->messages == 1);
+	return false;
+}
+
 static void check_stop(batch *b, const step *s, bool has_failed, const relmq__error *err)
 {
 	b->closed = true;
@@ -307,9 +325,15 @@ bool relmq__sql_batch_flush(batch *b)
 			b->ds[0]->txn.cursor->unmarked = b->ds + step_at(b, i)->message;
 		if (step_at(b, i)->role == RELMQ__STEP_VARIABLES && b->multi.results[i].rows != NULL)
 			b->db->state.changed |= mysql_num_rows(b->multi.results[i].rows) > 0;
-		if (step_at(b, i)->role != RELMQ__STEP_EFFECT || step_at(b, i)->message == failed)
+		if (step_at(b, i)->message == failed)
 			continue;
-		if (!check_result(b, i))
+
+		bool has_passed = true;
+		if (step_at(b, i)->role == RELMQ__STEP_EFFECT)
+			has_passed = check_result(b, i);
+		else if (step_at(b, i)->role == RELMQ__STEP_IDS)
+			has_passed = check_ids(b, i);
+		if (!has_passed)
 			failed = step_at(b, i)->message;
 	}
 

@@ -90,6 +90,8 @@ static void find_inserted(const search *w, int verb)
 		events |= RELMQ__SQL_DELETES;
 	if (relmq__sql_among(s, relmq__sql_seek(s, verb, 1, "DUPLICATE"), "DUPLICATE"))
 		events |= RELMQ__SQL_UPDATES;
+	if (relmq__sql_among(s, verb + 1, "IGNORE") || relmq__sql_among(s, verb + 2, "IGNORE"))
+		events |= RELMQ__SQL_SKIPS;
 	w->found(w->arg, s, relmq__sql_name(s, skip_modifiers(s, verb + 1)), events);
 }
 

@@ -88,3 +88,34 @@ class Documents(Silent):
         read = "SELECT SUM(n) FROM JSON_TABLE(@doc, '$[*]' COLUMNS (n INT PATH '$')) j"
         self.assertIn("statement 2: JSON_TABLE on a variable", self.use("SET @doc = :payload.lines", read))
         self.assertNotIn("JSON_TABLE", self.use("SET @doc = JSON_ARRAY(1, 2)", read))
+
+
+class LastId(Silent):
+    STORE = "INTO accounts (customer, cents) VALUES (:payload.n, 100)"
+
+    def expect_no_harm(self, statement, key="id"):
+        self.sql("CREATE TABLE accounts (id INT AUTO_INCREMENT, day DATE DEFAULT '2027-01-01', customer INT UNIQUE,"
+                 f" cents INT, PRIMARY KEY ({key}));"
+                 "INSERT INTO accounts (id, customer, cents) VALUES (2147483647, 0, 0)")
+        self.expect_to_wait(statement, "ALTER TABLE accounts MODIFY id INT UNSIGNED AUTO_INCREMENT")
+        self.until_sql("SELECT GROUP_CONCAT(cents ORDER BY customer) FROM accounts", "0,100,100,100")
+
+    def test_an_upsert(self):
+        self.expect_no_harm(f"INSERT {self.STORE} ON DUPLICATE KEY UPDATE cents = cents + 100")
+
+    def test_an_upsert_that_changes_nothing(self):
+        self.expect_no_harm(f"INSERT {self.STORE} ON DUPLICATE KEY UPDATE id = id")
+
+    def test_ignore(self):
+        self.expect_no_harm(f"INSERT IGNORE {self.STORE}")
+
+    def test_replace(self):
+        self.expect_no_harm(f"REPLACE {self.STORE}")
+
+    def test_a_procedure_that_skips_duplicates(self):
+        self.create("PROCEDURE store (n INT) BEGIN DECLARE CONTINUE HANDLER FOR 1062 DO 0;"
+                    " INSERT INTO accounts (customer, cents) VALUES (n, 100); END")
+        self.expect_no_harm("CALL store(:payload.n)")
+
+    def test_a_key_of_two_columns(self):
+        self.expect_no_harm(f"INSERT {self.STORE}", key="id, day")
