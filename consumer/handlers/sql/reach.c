@@ -216,15 +216,68 @@ static MYSQL_ROW next_row(MYSQL_RES *rows)
 	return rows != NULL ? mysql_fetch_row(rows) : NULL;
 }
 
+static relmq__sql_token next_token(relmq__sql_token t, const char *end)
+{
+	do
+		t = relmq__sql_next(t.at + t.len, end);
+	while (t.kind == RELMQ__SQL_BLANK);
+	return t;
+}
+
+/* Finds the code in a CREATE statement, or returns NULL. It begins with the same token as `listed`, behind a routine's
+ * parameters or a trigger's FOR EACH ROW. */
+static const char *find_body(const char *create, target_kind kind, const char *listed)
+{
+	const char *end = create + strlen(create);
+	relmq__sql_token first = next_token((relmq__sql_token){ RELMQ__SQL_BLANK, listed, 0 }, listed + strlen(listed));
+	relmq__sql_token t = { RELMQ__SQL_BLANK, create, 0 };
+	bool is_behind_head = false;
+	int depth = 0;
+
+	while ((t = next_token(t, end)).kind != RELMQ__SQL_END) {
+		if (is_behind_head && t.len == first.len && memcmp(t.at, first.at, t.len) == 0)
+			return t.at;
+
+		depth += relmq__sql_is(t, '(') - relmq__sql_is(t, ')');
+		if (kind == TABLE ? relmq__sql_is_word(t, "EACH") : relmq__sql_is(t, ')') && depth == 0)
+			is_behind_head = true;
+	}
+	return NULL;
+}
+
+/* Adds the routine or trigger `name`. MySQL's information_schema lists its strings without their escapes, as 'can't',
+ * so that code and strings would swap places. Only SHOW CREATE has the true text. */
+static void add_stored_code(search *s, const target *t, const char *schema, const char *name, const char *listed)
+{
+	enum { CREATE_STATEMENT = 2 };
+	static const char *const kinds[] = { [PROCEDURE] = "PROCEDURE", [FUNCTION] = "FUNCTION", [TABLE] = "TRIGGER" };
+	if (listed == NULL || s->db->is_mariadb || strpbrk(listed, "'\"") == NULL) {
+		add_unit(s, t, listed);
+		return;
+	}
+
+	relmq__buf sql = { 0 };
+	relmq__sql_addf(&sql, "SHOW CREATE %s %s:name.%s:name", kinds[t->kind], schema, name);
+	MYSQL_RES *rows = ask(s, &sql);
+	MYSQL_ROW row = next_row(rows);
+
+	const char *create = row != NULL ? row[CREATE_STATEMENT] : NULL;
+	add_unit(s, t, create != NULL ? find_body(create, t->kind, listed) : NULL);
+	mysql_free_result(rows);
+}
+
 /* A procedure on which the account has no right has no row. A function without a row is taken for a built-in one. */
 static void follow_routine(search *s, const target *t)
 {
-	MYSQL_RES *rows = look_up(
-	    s, "SELECT ROUTINE_DEFINITION FROM information_schema.ROUTINES", "ROUTINE_SCHEMA", "ROUTINE_NAME", t);
+	enum { SCHEMA, TEXT };
+	MYSQL_RES *rows = look_up(s, "SELECT ROUTINE_SCHEMA, ROUTINE_DEFINITION FROM information_schema.ROUTINES",
+	    "ROUTINE_SCHEMA", "ROUTINE_NAME", t);
 	MYSQL_ROW row = next_row(rows);
 
-	if (row != NULL || t->kind == PROCEDURE)
-		add_unit(s, t, row != NULL ? row[0] : NULL);
+	if (row != NULL)
+		add_stored_code(s, t, row[SCHEMA], t->name, row[TEXT]);
+	else if (t->kind == PROCEDURE)
+		add_unit(s, t, NULL);
 	mysql_free_result(rows);
 }
 
@@ -259,13 +312,14 @@ static unsigned event_of(const char *name)
 
 static void follow_triggers(search *s, const target *t)
 {
-	enum { EVENT, TEXT };
-	MYSQL_RES *rows = look_up(s, "SELECT EVENT_MANIPULATION, ACTION_STATEMENT FROM information_schema.TRIGGERS",
+	enum { EVENT, SCHEMA, NAME, TEXT };
+	MYSQL_RES *rows = look_up(s,
+	    "SELECT EVENT_MANIPULATION, TRIGGER_SCHEMA, TRIGGER_NAME, ACTION_STATEMENT FROM information_schema.TRIGGERS",
 	    "EVENT_OBJECT_SCHEMA", "EVENT_OBJECT_TABLE", t);
 
 	for (MYSQL_ROW row; (row = next_row(rows)) != NULL;)
 		if ((event_of(row[EVENT]) & t->events) != 0)
-			add_unit(s, t, row[TEXT]);
+			add_stored_code(s, t, row[SCHEMA], row[NAME], row[TEXT]);
 	mysql_free_result(rows);
 }
 

@@ -126,8 +126,8 @@ static void note_verb(relmq__sql_statement *s)
 		s->results = RELMQ__MULTI_ANY;
 }
 
-/* The server lists a routine's strings without some of their escapes, so text in a string can look like a variable.
- * Such a name must not break the SET. */
+/* A routine may have been written for NO_BACKSLASH_ESCAPES, so text in a string can look like a variable. Such a name
+ * must not break the SET. */
 static bool is_plain_name(const char *name, size_t len)
 {
 	enum { NAME_BYTES = 64 };

@@ -119,3 +119,34 @@ class LastId(Silent):
 
     def test_a_key_of_two_columns(self):
         self.expect_no_harm(f"INSERT {self.STORE}", key="id, day")
+
+
+class Apostrophes(Silent):
+    GUARD = "IF @n < 0 THEN SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'It doesn''t exist; create it first'; END IF"
+
+    def prepare(self):
+        super().prepare()
+        self.sql("CREATE TABLE effects (n INT); CREATE TABLE log (n INT) ENGINE = MyISAM")
+
+    def verdict_on(self, statement):
+        self.sql("DROP PROCEDURE IF EXISTS book")
+        self.create(f"PROCEDURE book (n DECIMAL(9, 2)) COMMENT 'don''t; commit' BEGIN {self.GUARD}; {statement}; END")
+        return self.use("CALL book(:payload.n)")
+
+    def test_the_code_behind_one_is_checked(self):
+        self.assertIn("COMMIT in procedure book", self.verdict_on("COMMIT"))
+        self.assertIn("INSERT IGNORE in procedure book", self.verdict_on("INSERT IGNORE INTO effects VALUES (n)"))
+        self.assertIn("a MyISAM table", self.verdict_on("INSERT INTO log VALUES (n)"))
+
+    def test_a_string_is_no_code(self):
+        self.assertNotIn("procedure book", self.verdict_on("INSERT INTO effects VALUES (n)"))
+        self.write(1)
+        self.start("relmq", "run")
+        self.until_done(1)
+
+    def test_in_a_trigger_and_a_function(self):
+        self.create(f"FUNCTION note (n INT) RETURNS CHAR(1) DETERMINISTIC BEGIN {self.GUARD};"
+                    " INSERT INTO log VALUES (n); RETURN ''; END")
+        self.create(f"TRIGGER notes AFTER INSERT ON effects FOR EACH ROW BEGIN {self.GUARD}; DO note(NEW.n); END")
+        self.sql(f"GRANT TRIGGER ON {self.name}.effects TO {self.config['mysql']['user']}")
+        self.assertIn("a MyISAM table", self.use("INSERT INTO effects VALUES (:payload.n)"))
