@@ -68,6 +68,24 @@ static bool leaves_utc(const relmq__sql_tokens *s)
 	return false;
 }
 
+/* Whether a hint SET_VAR gives time_zone another value than UTC. A hint is a comment, and so has no tokens. */
+static bool hints_other_zone(const char *sql)
+{
+	const char *hints = strstr(sql, "/*+");
+	const char *end = hints != NULL ? strstr(hints, "*/") : NULL;
+	if (end == NULL)
+		return false;
+
+	bool names_it = false;
+	relmq__sql_token t = relmq__sql_next(hints + strlen("/*+"), end);
+	for (; t.kind != RELMQ__SQL_END; t = relmq__sql_next(t.at + t.len, end)) {
+		if (names_it && t.kind != RELMQ__SQL_BLANK && !relmq__sql_is(t, '='))
+			return !is_string(t, "+00:00") && !is_string(t, "UTC") && !relmq__sql_is_word(t, "UTC");
+		names_it = names_it || relmq__sql_is_word(t, "TIME_ZONE");
+	}
+	return false;
+}
+
 /* Whether a parameter becomes local time by its named type, and goes on by a variable or a derived table. */
 static bool carries_local_time(const relmq__sql_statement *all, size_t count)
 {
@@ -134,7 +152,8 @@ static bool schedules_in_local_time(const relmq__sql_statement *statement, const
 static const char *harm_of_zone(
     const relmq__sql_statement *all, size_t index, const relmq__sql_tokens *s, const char *zone, relmq__db *db)
 {
-	if (relmq__zone_is_utc(zone) && leaves_utc(s))
+	bool obeys_hint = !db->is_mariadb && hints_other_zone(all[index].text.sql);
+	if (relmq__zone_is_utc(zone) && (leaves_utc(s) || obeys_hint))
 		return "it sets time_zone, but parameters still arrive in UTC, so a TIMESTAMP column would get a wrong"
 		       " time; remove the SET, and give the queue the key \"time_zone\"";
 	if (relmq__zone_is_utc(zone))

@@ -79,12 +79,17 @@ static token find_ending(const char *code)
 
 /* The verb of an INSERT or UPDATE with IGNORE; an END token if the code has none. The server only warns of a value that
  * it cuts there, and that warning does not leave a routine or trigger. */
-static token find_ignoring(const char *code)
+static token find_ignoring(const char *code, const char *end, bool reads_strings)
 {
-	const char *end = code + strlen(code);
 	token t = next((token){ RELMQ__SQL_BLANK, code, 0 }, end);
 
 	for (; t.kind != RELMQ__SQL_END; t = next(t, end)) {
+		if (reads_strings && t.kind == RELMQ__SQL_QUOTED && *t.at != '`') {
+			token inner = find_ignoring(t.at + 1, t.at + t.len - 1, false);
+			if (inner.kind != RELMQ__SQL_END)
+				return inner;
+		}
+
 		token modifier = next(t, end);
 		if (IS(modifier, "LOW_PRIORITY", "HIGH_PRIORITY", "DELAYED"))
 			modifier = next(modifier, end);
@@ -105,7 +110,8 @@ static relmq_code check_stored_code(const relmq__sql_unit *p, relmq__error *err)
 		    " call a procedure without that statement",
 		    (int) word.len, word.at, p->name);
 
-	word = find_ignoring(p->text);
+	bool prepares = strcasestr(p->text, "PREPARE") != NULL || strcasestr(p->text, "IMMEDIATE") != NULL;
+	word = find_ignoring(p->text, p->text + strlen(p->text), prepares);
 	if (word.kind != RELMQ__SQL_END)
 		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 		    "%.*s IGNORE in %s %s would cut a value that does not fit, and relmq could not see that; remove"

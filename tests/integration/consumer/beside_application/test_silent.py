@@ -150,3 +150,14 @@ class Apostrophes(Silent):
         self.create(f"TRIGGER notes AFTER INSERT ON effects FOR EACH ROW BEGIN {self.GUARD}; DO note(NEW.n); END")
         self.sql(f"GRANT TRIGGER ON {self.name}.effects TO {self.config['mysql']['user']}")
         self.assertIn("a MyISAM table", self.use("INSERT INTO effects VALUES (:payload.n)"))
+
+
+class Variants(Silent):
+    def test_a_prepared_ignore_is_refused(self):
+        self.create("PROCEDURE book () BEGIN PREPARE s FROM 'UPDATE IGNORE stops SET passed = 1e20'; EXECUTE s; END")
+        self.assertIn("UPDATE IGNORE in procedure book", self.use("CALL book()"))
+
+    def test_a_hint_for_another_zone_is_refused_where_it_is_obeyed(self):
+        update = "UPDATE /*+ SET_VAR(time_zone = '{}') */ stops SET passed = :payload.n"
+        self.assertEqual("it sets time_zone" in self.use(update.format("+08:00")), not self.is_mariadb())
+        self.assertNotIn("it sets time_zone", self.use(update.format("+00:00")))
