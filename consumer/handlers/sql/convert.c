@@ -199,6 +199,27 @@ static const char *to_clock(datum *v, int places)
 	return len > 0 ? become(v, RELMQ__VALUE_TEXT, v->text, len) : "is no time of day such as 07:08:09";
 }
 
+static const char *to_time(datum *v, const relmq__sql_type *type, int places)
+{
+	return type->family == RELMQ__FAMILY_TIME ? to_clock(v, places) : to_instant(v, places, false);
+}
+
+/* A time must find the row in which it was stored, although the column holds fewer digits. A handler has cut those
+ * digits, but the server may have rounded them for the application. If the two differ, either row may be meant. */
+static const char *to_matched_time(datum *v, const relmq__sql_type *type)
+{
+	const char *wrong = to_time(v, type, ANY_PLACES);
+	if (wrong != NULL || type->places == ANY_PLACES)
+		return wrong;
+
+	const char *point = memchr(v->text, '.', v->len);
+	ptrdiff_t places = point != NULL ? v->text + v->len - (point + 1) : 0;
+	if (type->rounds && places > type->places && point[1 + type->places] >= '5')
+		return "has a fraction of a second that the server rounds up and a handler cuts, so it may find a wrong"
+		       " row; round it by CAST(), or cut it by DATE_FORMAT()";
+	return to_time(v, type, type->places);
+}
+
 /* --- text ------------------------------------------------------------------------------------- */
 
 static const char *to_json(datum *v)
@@ -297,9 +318,6 @@ static const char *to_type(datum *v, relmq__sql_role role, const relmq__sql_type
 	bool stored = role == RELMQ__SQL_STORED || role == RELMQ__SQL_PASSED;
 	int places = stored ? type->places : ANY_PLACES;
 
-	/* A time must find the row that it has stored, although the column has cut it. */
-	int time_places = role == RELMQ__SQL_MATCHED ? type->places : places;
-
 	switch (type->family) {
 	case RELMQ__FAMILY_UNKNOWN:
 		break;
@@ -323,9 +341,8 @@ static const char *to_type(datum *v, relmq__sql_role role, const relmq__sql_type
 	case RELMQ__FAMILY_DATE:
 		return stored ? to_instant(v, places, true) : to_compared_date(v);
 	case RELMQ__FAMILY_DATETIME:
-		return to_instant(v, time_places, false);
 	case RELMQ__FAMILY_TIME:
-		return to_clock(v, time_places);
+		return role == RELMQ__SQL_MATCHED ? to_matched_time(v, type) : to_time(v, type, places);
 	}
 	return to_unknown(v);
 }

@@ -208,6 +208,13 @@ static void ask_origin(type_query *a, const MYSQL_FIELD *f, relmq__sql_type *typ
 	relmq__buf_free(&table);
 }
 
+static bool rounds_times(const relmq__db *db)
+{
+	if (db->is_mariadb)
+		return strstr(db->server_defaults.sql_mode, "TIME_ROUND_FRACTIONAL") != NULL;
+	return strstr(db->server_defaults.sql_mode, "TIME_TRUNCATE_FRACTIONAL") == NULL;
+}
+
 static void ask_use(type_query *a, const relmq__sql_use *use, relmq__sql_type *type)
 {
 	if (ask_probes(a, use->shadows) != NULL)
@@ -221,6 +228,7 @@ static void ask_use(type_query *a, const relmq__sql_use *use, relmq__sql_type *t
 		type->places = f->decimals < NOT_FIXED ? (int) f->decimals : -1;
 		type->is_binary = f->charsetnr == BINARY_SET && type->family == RELMQ__FAMILY_TEXT;
 		type->is_instant = f->type == MYSQL_TYPE_TIMESTAMP;
+		type->rounds = rounds_times(a->db);
 		type->is_column = f->db_length > 0 && f->org_table_length > 0;
 		type->as_doubles = !a->db->is_mariadb;
 	}

@@ -75,6 +75,36 @@ class Ignore(Silent):
         self.until_parked_for("the server changed a value")
 
 
+class Times(Silent):
+    def prepare(self):
+        super().prepare()
+        self.sql("CREATE TABLE bookings (at DATETIME, who TEXT)")
+
+    def cancel(self, condition):
+        self.use(f"DELETE FROM bookings WHERE {condition}")
+        self.write("2027-05-06T12:00:00.567Z")
+        self.start("relmq", "run")
+
+    def test_a_time_that_the_server_rounds_up_finds_no_other_row(self):
+        self.sql("INSERT INTO bookings VALUES ('2027-05-06 12:00:00.567', 'mine'), ('2027-05-06 12:00:00', 'other')")
+        self.cancel("at = :payload.n")
+        if self.is_mariadb():
+            self.until_sql("SELECT COUNT(*) FROM bookings", 0)
+        else:
+            self.until_parked_for("the server rounds up")
+            self.assertEqual(self.number("SELECT COUNT(*) FROM bookings"), 2)
+
+    def test_cast_finds_the_row_of_the_application(self):
+        self.sql("INSERT INTO bookings VALUES ('2027-05-06 12:00:00.567', 'mine')")
+        self.cancel("at = CAST(:payload.n AS DATETIME)")
+        self.until_sql("SELECT COUNT(*) FROM bookings", 0)
+
+    def test_date_format_finds_the_row_of_a_handler(self):
+        self.sql("INSERT INTO bookings VALUES ('2027-05-06 12:00:00', 'mine'), ('2027-05-06 12:00:01', 'other')")
+        self.cancel("at = DATE_FORMAT(:payload.n, '%Y-%m-%d %T')")
+        self.until_sql("SELECT GROUP_CONCAT(who) FROM bookings", "other")
+
+
 class Documents(Silent):
     def test_a_variable_loses_its_byte_order_mark_only_if_it_is_read_as_json(self):
         self.sql("CREATE TABLE documents (n INT, raw BLOB)")
