@@ -53,7 +53,7 @@ typedef struct relmq__sql_type {
 	char *members;   /* owned; for CHOICE: "enum('a','b')", if known */
 	bool is_binary;  /* for TEXT: BLOB, VARBINARY and their like */
 	bool is_instant; /* for DATETIME: a TIMESTAMP, for which the server takes a local time back to UTC */
-	bool rounds;     /* for DATETIME and TIME: the server rounds a fraction that is too long, and does not cut it */
+	bool rounds;     /* for DATETIME and TIME: a stored fraction that was too long may be rounded, and not cut */
 	bool is_column;  /* the type of a table's column, and not of an expression */
 	bool as_doubles; /* for TEXT: the server compares it with a number as two doubles */
 } relmq__sql_type;

@@ -257,9 +257,10 @@ static token variable_of(const relmq__sql_statement *st, const relmq__sql_part *
 static bool is_argument(const char *code, token variable, const char *prefix)
 {
 	const char *end = code + strlen(code);
-	uint64_t calls =
-	    0; /* a bit for each open bracket, the innermost lowest; set if it belongs to such a function */
 	token before = { RELMQ__SQL_BLANK, code, 0 };
+
+	/* A bit for each open bracket, the innermost lowest. It is set if the bracket belongs to such a function. */
+	uint64_t calls = 0;
 
 	for (token t = next(before, end); t.kind != RELMQ__SQL_END; before = t, t = next(t, end)) {
 		bool is_variable = t.len == variable.len && strncasecmp(t.at, variable.at, t.len) == 0;

@@ -35,7 +35,8 @@ typedef struct sql_handler {
 	bool strict, unbatched;
 	atomic_bool quick; /* the last batch took less than QUICK_US for each message */
 	relmq__source type_from;
-	const char *zone; /* borrowed: the queue's time_zone; NULL: UTC */
+	const char *zone;         /* borrowed: the queue's time_zone; NULL: UTC */
+	relmq__buf filled_tables; /* see relmq__sql_use */
 	const relmq__sql_observer *observer;
 } sql_handler;
 
@@ -361,6 +362,7 @@ static void close_sql(relmq__handler *base)
 		relmq__sql_hidden_free(&h->sets[i]);
 	}
 
+	relmq__buf_free(&h->filled_tables);
 	free(h->sets);
 	free(h);
 }
@@ -414,6 +416,15 @@ static relmq_code add_set(
 	return check_counts(h, s, err);
 }
 
+static void note_filled_tables(sql_handler *h, relmq__sql_statement *st)
+{
+	for (relmq__sql_use *use = st->uses; use < st->uses + st->use_count; use++) {
+		use->filled_tables = &h->filled_tables;
+		if (use->role == RELMQ__SQL_STORED && use->table != NULL)
+			relmq__buf_add(&h->filled_tables, use->table, strlen(use->table) + 1);
+	}
+}
+
 static sql_handler *new_handler(size_t sets)
 {
 	static const relmq__handler_ops ops = { .run = run,
@@ -457,6 +468,10 @@ relmq_code relmq__handler_sql_open(relmq__handler **out, const relmq__handler_se
 	}
 	if (code == RELMQ_OK && settings->statement_count > 0)
 		code = add_set(h, NULL, settings->statements, settings->statement_count, err);
+
+	for (size_t i = 0; i < h->count && code == RELMQ_OK; i++)
+		for (size_t j = 0; j < h->sets[i].count; j++)
+			note_filled_tables(h, &h->sets[i].all[j]);
 
 	if (code == RELMQ_OK)
 		*out = &h->base;

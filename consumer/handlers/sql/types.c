@@ -215,6 +215,21 @@ static bool rounds_times(const relmq__db *db)
 	return strstr(db->server_defaults.sql_mode, "TIME_TRUNCATE_FRACTIONAL") == NULL;
 }
 
+/* The rows of a table that the handler fills itself have the times as it has cut them. */
+static bool is_filled_by_handler(const relmq__sql_use *use, const MYSQL_FIELD *f)
+{
+	const relmq__buf *tables = use->filled_tables;
+
+	for (size_t at = 0; tables != NULL && at < tables->len; at += strlen(tables->data + at) + 1) {
+		const char *dot = strrchr(tables->data + at, '.');
+		const char *name = dot != NULL ? dot + 1 : tables->data + at;
+		name += strspn(name, " `");
+		if (strcspn(name, " `") == f->org_table_length && memcmp(name, f->org_table, f->org_table_length) == 0)
+			return true;
+	}
+	return false;
+}
+
 static void ask_use(type_query *a, const relmq__sql_use *use, relmq__sql_type *type)
 {
 	if (ask_probes(a, use->shadows) != NULL)
@@ -228,7 +243,7 @@ static void ask_use(type_query *a, const relmq__sql_use *use, relmq__sql_type *t
 		type->places = f->decimals < NOT_FIXED ? (int) f->decimals : -1;
 		type->is_binary = f->charsetnr == BINARY_SET && type->family == RELMQ__FAMILY_TEXT;
 		type->is_instant = f->type == MYSQL_TYPE_TIMESTAMP;
-		type->rounds = rounds_times(a->db);
+		type->rounds = rounds_times(a->db) && !is_filled_by_handler(use, f);
 		type->is_column = f->db_length > 0 && f->org_table_length > 0;
 		type->as_doubles = !a->db->is_mariadb;
 	}

@@ -32,9 +32,11 @@ typedef struct relmq__sql_use {
 	/* Like `probes`, for a carrier's own name. If the server accepts one, the name means a column of a nearer
 	 * table. */
 	char *shadows[RELMQ__SQL_PROBES_MAX];
-	char *table;           /* for STORED: the table, as SQL; for PASSED: the procedure's name */
-	char *schema;          /* for PASSED: the procedure's database; NULL: the session's */
-	char *column;          /* for STORED: the column; NULL: the one at `position` */
+	char *table;  /* for STORED: the table, as SQL; for PASSED: the procedure's name */
+	char *schema; /* for PASSED: the procedure's database; NULL: the session's */
+	char *column; /* for STORED: the column; NULL: the one at `position` */
+	/* Borrowed: the tables into which the handler inserts a parameter, as SQL. Each ends with a NUL. May be NULL. */
+	const relmq__buf *filled_tables;
 	int position;          /* of the column or the argument, from 0 */
 	atomic_bool is_hidden; /* a routine, trigger or EXECUTE may match the number with text: see hidden.h */
 	bool is_carrier;       /* the use of a carrier (carry.h), and not of a parameter */
