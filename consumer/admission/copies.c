@@ -20,7 +20,8 @@ enum {
 	TYPE_HASH,
 	PARKED_IN,
 	DROPPED_US,
-	QUEUE
+	QUEUE,
+	IS_PARKED
 }; /* of relmq__failure_read_waiting() */
 
 static _Atomic uint64_t *slot_of(relmq__work_queue *q, uint64_t id_hash)
@@ -142,7 +143,7 @@ static bool drop_listed(relmq__recorder *r, relmq__work_queue *q, relmq_delivery
 		size_t i = strtoul(row[NUMBER], NULL, 10) % n;
 
 		/* A copy of a parked message that is not dropped here runs in that message's place, and may be overtaken. */
-		if (row[PARKED_IN] != NULL && has_same_content(ds[i], row))
+		if (relmq__field_number(row[IS_PARKED]) != 0 && has_same_content(ds[i], row))
 			ds[i]->order.is_replay = true;
 
 		if (!is_covered_by(r, ds[i], row)) {

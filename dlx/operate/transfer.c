@@ -24,8 +24,7 @@
 
 enum { BATCH = 50, RECEIVE_MS = 3000 };
 
-/* SQL conditions. Each takes the message's relmq__type_hash(). */
-#define HAS_OTHER_TYPE      RELMQ__SQL_TYPES_DIFFER("type_hash", "NULLIF(%u, 0)")
+/* Like RELMQ__SQL_HAS_OTHER_TYPE, for message_failure. */
 #define COPY_HAS_OTHER_TYPE RELMQ__SQL_TYPES_DIFFER("copy_type_hash", "NULLIF(%u, 0)")
 
 static void on_arrival(void *transfer, uint64_t tag, const relmq__msg *msg)
@@ -67,7 +66,7 @@ static relmq_code find_effect(relmq__transfer *t, relmq__msg *m, int64_t *found,
 
 	int64_t answer = NOT_DONE;
 	relmq_code code = relmq__db_number(t->db, NOT_DONE, &answer, err,
-	    "SELECT IF(payload_hash <> %llu OR " HAS_OTHER_TYPE ", %d, %d) FROM message_inbox"
+	    "SELECT IF(payload_hash <> %llu OR " RELMQ__SQL_HAS_OTHER_TYPE ", %d, %d) FROM message_inbox"
 	    " WHERE state = " RELMQ__SQL_INBOX_DONE
 	    " AND (consumer = %s:bytes AND msg_id = %.*s:bytes OR consumer = %s:bytes AND msg_id = %s:bytes)"
 	    " ORDER BY 1 DESC LIMIT 1",

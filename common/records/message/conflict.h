@@ -28,6 +28,8 @@ static inline bool relmq__types_differ(uint64_t a, uint64_t b)
 
 /* The same as a SQL condition, in which NULL stands for 0. It is NULL or false if the types do not differ. */
 #define RELMQ__SQL_TYPES_DIFFER(a, b) "(NULLIF(" a " ^ " b ", 0) & 1) = 0"
+/* That condition for a row's type_hash and a message's, which the format takes. */
+#define RELMQ__SQL_HAS_OTHER_TYPE RELMQ__SQL_TYPES_DIFFER("type_hash", "NULLIF(%u, 0)")
 
 /** Marks `m` as a conflict with the message `first`, and takes back an earlier force. `hash` is that of the compared
  *  values, or of the payload. False: out of memory. */

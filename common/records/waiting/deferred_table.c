@@ -126,8 +126,8 @@ void relmq__deferred_table_add_or_join(
 	relmq__buf_reset(sql);
 	relmq__sql_addf(sql,
 	    "SET @relmq_other = (SELECT CAST(" RELMQ__PAYLOAD_HASH_SQL " AS UNSIGNED) <> %llu"
-	    " OR " RELMQ__SQL_TYPES_DIFFER("type_hash",
-	        "NULLIF(%u, 0)") " FROM message_deferred WHERE consumer = %s:bytes AND msg_id = %.*s:bytes)",
+	    " OR " RELMQ__SQL_HAS_OTHER_TYPE
+	    " FROM message_deferred WHERE consumer = %s:bytes AND msg_id = %.*s:bytes)",
 	    hash, type_hash_of(row), row->consumer, (int) row->id.len, id);
 	(void) relmq__multi_query_add(multi, sql, RELMQ__MULTI_PLAIN);
 

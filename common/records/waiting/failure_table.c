@@ -166,7 +166,8 @@ relmq_code relmq__failure_read_waiting(
 	relmq__list_join(&sql,
 	    " j.n, f.copy_created_us, f.copy_hash, f.copy_type_hash, IF(j.in_table = 0 AND " ARRIVED
 	    ", f.queue, NULL), "
-	    "IF(" IS_DROPPED ", " RELMQ__TIMESTAMP_US("f.state_at") ", NULL), f.queue FROM",
+	    "IF(" IS_DROPPED ", " RELMQ__TIMESTAMP_US("f.state_at") ", NULL), f.queue, "
+	                                                            "f.state = " RELMQ__SQL_FAILURE_PARKED " FROM",
 	    ids, "n INT, id VARCHAR(510), in_table INT",
 	    " STRAIGHT_JOIN message_failure f FORCE INDEX (PRIMARY) ON f.msg_id = UNHEX(j.id)");
 
@@ -303,7 +304,14 @@ relmq_code relmq__failure_unwatch(relmq__db *db, const relmq__failure_list *list
 	begin_update(&sql, list);
 	relmq__buf_adds(&sql, UNWATCH);
 
-	relmq_code code = relmq__db_run_short_wait(db, &sql, NULL, err);
+	/* The command that has replayed these messages may be writing their rows now, in another order. */
+	enum { TRIES = 3 };
+	unsigned tries = 0;
+	relmq_code code;
+	do
+		code = relmq__db_run_short_wait(db, &sql, NULL, err);
+	while (relmq__db_again(db, code, &tries, TRIES) && !relmq__db_met_lock(err));
+
 	relmq__buf_free(&sql);
 	return code;
 }

@@ -87,8 +87,8 @@ void relmq__failure_begin_select(const relmq__db *db, relmq__buf *sql);
 /** Reads which copy has failed last, for each id in `ids` whose failed copy is parked, still awaits its retry, or was
  *  dropped. `ids` is a list (db/list.h) of a number, an id, and 1 if only a row of message_parked counts. Each result
  *  row has the number, created_us, payload_hash, type_hash, the work queue if its parking queue should have the copy by
- *  now or else NULL, the time of its drop or else NULL, and its work queue. Waits at most a second for a locked
- *  table. */
+ *  now or else NULL, the time of its drop or else NULL, its work queue, and whether it is parked. Waits at most a
+ *  second for a locked table. */
 [[nodiscard]] relmq_code relmq__failure_read_waiting(
     relmq__db *db, const char *consumer, const relmq__buf *ids, bool any_in_table, MYSQL_RES **rows, relmq__error *err);
 /** Reads whether the message has a row, in any state. Waits at most a second for a locked table. */
