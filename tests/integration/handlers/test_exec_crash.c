@@ -81,7 +81,7 @@ static void two_copies(proc *first, proc *second, const char *order, int signal)
 {
 	static const char keeps_copy[] = "defer.blocked_ms=600000";
 	const note copy = { .id = "one", .order = order };
-	exec_open(&e, "\"workers\":1,\"prefetch\":1,\"lease\":\"3s\"", "\"max_attempts\":1", "");
+	exec_open(&e, "\"workers\":1,\"prefetch\":1,\"lease\":\"3s\"", "\"max_attempts\":1," ON_RETRY_PASS, "");
 	env_delete_queue(&e, e.queue); /* the declared queue has a single active consumer */
 	env_declare(&e, e.queue, NULL);
 	put(&e, e.queue, &copy, 1);

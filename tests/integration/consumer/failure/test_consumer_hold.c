@@ -268,7 +268,7 @@ Test(consumer_hold, shared_queue_is_told)
 	env_declare(&e, parked(&e), NULL);
 	proc p = consumer_start(&e, NULL);
 	consumer_consumes(&p);
-	cr_assert(proc_said(&p, "only where the queue has a single active consumer"));
+	cr_assert(proc_said(&p, "consumed only while it has no other consumer"));
 	consumer_stop(&p);
 }
 

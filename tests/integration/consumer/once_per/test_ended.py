@@ -14,13 +14,16 @@ class Ended(InPlugin, Orders):
         super().prepare()
         self.configure(consumer={"workers": 1})
 
-    def test_a_handler_that_commits_and_fails_leaves_no_row(self):
+    def test_a_handler_that_commits_and_fails_lets_no_repeat_run(self):
         self.use()
         self.consumer()
         self.run_each(message("a", 42, gate="missing", before=["COMMIT"]))
-        self.assertEqual(self.sql(STEPS), "NULL")
         self.run_each(message("b", 42))
-        self.assertEqual(self.sql(EFFECTS), "42:placed:b")
+        self.assertEqual((self.sql(EFFECTS), sorted(self.parked())), ("NULL", ["a", "b"]))
+
+        self.call("relmq", "parked", "replay", "--queue", "orders", "--yes", "--force", "b")
+        self.until_sql(STEPS, "42:b")
+        self.until_sql(EFFECTS, "42:placed:b")
 
     def test_a_handler_that_rolls_back_and_begins_anew_has_not_done_its_step(self):
         self.use()
@@ -83,7 +86,7 @@ class Crash(InPlugin, Orders):
         self.assertGreater(self.number("SELECT COUNT(*) FROM message_step"), 21)
 
         self.consumer()
-        self.until_done(60)
-        self.assertEqual(self.sql("SELECT COUNT(*), COUNT(DISTINCT order_id) FROM effects WHERE msg_id <> 'm20'"),
-                         "59 59")
+        self.until_done(59)
+        self.until(lambda: list(self.parked()), ["m20"])
+        self.assertEqual(self.sql("SELECT COUNT(*), COUNT(DISTINCT order_id) FROM effects"), "60 60")
         self.assertEqual(self.sql(DROPPED), "NULL")
