@@ -2,6 +2,7 @@
  * one queue would handle the messages of a key in any order. */
 #include "base/backoff.h"
 #include "base/clock.h"
+#include "base/failpoint.h"
 #include "base/log.h"
 #include "consumer/receive/parts.h"
 #include "db/lock.h"
@@ -46,7 +47,7 @@ bool relmq__sole_may_subscribe(relmq__presence *p, size_t index, relmq__db *turn
 {
 	relmq__sole_check *check = &p->soles[index];
 	const char *queue = p->queues[index].settings->queue;
-	if (!check->is_needed)
+	if (!check->is_needed || RELMQ_FAIL_NUMBER("receiver.shares_queue", 0) != 0)
 		return true;
 	if (check->stands_by && relmq__now_ms() < check->due_ms)
 		return false;

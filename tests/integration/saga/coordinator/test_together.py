@@ -11,6 +11,7 @@ SHIPPING = {"kind": "exec", "command": ["/usr/bin/python3", str(Path(__file__).r
 STOCK = {"kind": "sql", "statements": ["INSERT INTO effect (msg_id) VALUES (:msg_id)"]}
 SAGAS = [{"name": name, "queue": f"{name}.saga", "steps": [step("stock"), step("ship")]} for name in ("order", "swap")]
 COORDINATOR = {"sagas": SAGAS}
+SHARES = "receiver.shares_queue=1"  # otherwise a second coordinator stands by
 
 
 def services(*names):
@@ -98,7 +99,7 @@ class Together(Sagas):
         self.addCleanup(gate.unlink, missing_ok=True)
         self.sql(f"UPDATE message_outbox SET next_retry_at = NOW(6) WHERE msg_id = '{self.row('timeout_id')}'")
         self.until(lambda: gate.stat().st_size > 0)
-        self.consumer(COORDINATOR)
+        self.consumer(COORDINATOR, fail=SHARES)
         self.consumer(services("stock", "ship"))
         self.until_sql("SELECT COUNT(*) FROM information_schema.processlist"
                        " WHERE db = DATABASE() AND info LIKE 'SELECT j.n,%'", 1)
@@ -109,7 +110,7 @@ class Together(Sagas):
 
     def test_two_coordinators_share_sagas_that_are_each_started_twice(self):
         for config in COORDINATOR, COORDINATOR, services("stock", "ship"):
-            self.consumer(config)
+            self.consumer(config, fail=SHARES)
         starts = [f"('order.saga', '{self.saga}-{n // 2}', '{'refuse' * (n // 2 % 2)}')" for n in range(400)]
         self.sql("INSERT INTO message_outbox (routing_key, msg_id, payload) VALUES " + ",".join(starts))
         self.until_sql(f"SELECT {STATE}, COUNT(*) FROM message_saga WHERE id LIKE '{self.saga}%' GROUP BY 1 ORDER BY 1",
