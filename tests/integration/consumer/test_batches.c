@@ -313,14 +313,15 @@ Test(batches, undos_of_every_kind_share_one_transaction)
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_outbox WHERE headers LIKE '%%\"undone\"%%'"), 244);
 }
 
-Test(batches, an_undo_runs_if_a_procedure_or_an_earlier_service_has_committed_its_command, QUICK)
+Test(batches, an_undo_runs_after_an_earlier_service_and_is_refused_after_a_procedure_that_has_committed, QUICK)
 {
 	env_sql(&e,
 	    "INSERT INTO message_inbox (consumer, msg_id, state, epoch, lease_owner) VALUES"
 	    " ('do', 'a/order/stock', 2, 0, 'running 7'), ('do', 'b/order/stock', 2, 1, ''),"
 	    " ('do/relmq-handler', 'b/order/stock', 1, 0, ''), ('do', 'c/order/stock', 2, 1, '')");
 	relmq_delivery *a = add_undo("a", NULL, NULL), *b = add_undo("b", NULL, NULL), *c = add_undo("c", NULL, NULL);
-	cr_expect(admit() == 2 && ds[0] == a && ds[1] == b && c->state == RELMQ__DELIVERY_COMMITTED);
+	cr_expect(admit() == 1 && ds[0] == b);
+	cr_expect(a->state == RELMQ__DELIVERY_REJECT && c->state == RELMQ__DELIVERY_COMMITTED);
 }
 
 Test(batches, an_undo_that_waits_or_is_refused_holds_back_only_its_key_and_claims_nothing, QUICK)

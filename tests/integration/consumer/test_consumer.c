@@ -72,7 +72,8 @@ Test(consumer, classic_queue, QUICK)
 /* The second copy waits for the transaction of the first, and is then a duplicate. */
 Test(consumer, same_id_twice_at_once)
 {
-	consumer_open(&e, &(setup){ .undeclared = true, .consumer = "\"workers\":1,\"prefetch\":1" });
+	consumer_open(
+	    &e, &(setup){ .undeclared = true, .consumer = "\"workers\":1,\"prefetch\":1", .queue = ON_RETRY_PASS });
 	declare_plain();
 	proc a = consumer_start(&e, NULL);
 	proc b = consumer_start(&e, NULL);

@@ -154,7 +154,11 @@ Test(step_on, a_function_that_fails_in_a_transaction_of_its_own_runs_again)
 	env_session(&e, &service);
 	o = (order){ .first = "ROLLBACK AND CHAIN", .then = WORK, .verdict = RELMQ_DONE };
 	cr_expect_eq(take("order-1", "pay", &o), RELMQ_EREFUSED, "the rollback may have undone a part of its work");
-	cr_expect_eq(worked() + step_rows(), 0);
+	cr_expect_eq(worked(), 0);
+
+	o = (order){ .first = WORK, .verdict = RELMQ_DONE };
+	cr_expect_eq(take("order-1", "pay", &o), RELMQ_OK, "%s", api_err.text);
+	cr_expect_eq(worked(), 1);
 }
 
 typedef struct rival {
