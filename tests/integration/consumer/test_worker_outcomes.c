@@ -147,8 +147,8 @@ Test(worker_outcomes, done_after_a_rollback_is_a_failure)
 {
 	worker_open(C_HANDLER, "");
 	const relmq_delivery *d = give("a1", "rollback");
-	expect_end("DEFERRED", "waiting=a1");
-	expect_reason(d, "ended the transaction");
+	expect_end("FOR_PARKING", "");
+	expect_reason(d, "may be committed");
 }
 
 static void finish_a1_after_the_rollback(void)
@@ -244,7 +244,7 @@ Test(worker_outcomes, a_step_that_commits_is_marked_only_if_it_succeeds)
 	worker_open(C_HANDLER, "");
 	give("a1", "step commits")->worker.isolated = true;
 	(void) give("b1", "step commits, retry");
-	expect_end("done DEFERRED", "effects=a1,step,step done=a1 waiting=b1");
+	expect_end("done FOR_PARKING", "effects=a1,step,step done=a1");
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_step WHERE entity = 'a1'"), 1);
 	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_step WHERE entity = 'b1'"), 0);
 }

@@ -74,7 +74,7 @@ class Failures(Rows, Actions):
         self.park("a", b"a")
         self.redeliver_often()
         for action, why in (nack, "did not take it"), (alarm, "alarm"), (cut, "rabbitmq"):
-            self.broker.at("basic.publish", action)
+            self.broker.at("basic.publish", action, nth=2)  # the first asks whether a renewal is possible
             self.assertRegex(self.dlx("list", fail=AS_4), f"(?s)parking it again failed: [^\n]*{why}.*1 parked message")
         self.holds("orders.parked", [b"a"])
 

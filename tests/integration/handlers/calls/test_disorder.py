@@ -77,7 +77,7 @@ class Disorder(Calls):
         self.assertNotIn(SEQUENCE, self.take("work.parked")["properties"]["headers"])
         self.service.follow(done)
         self.assertEqual(self.disorder_of(second, first), "")
-        self.assertIn("a.0", self.marked())
+        self.assertIn("a later message", self.take("work.parked")["properties"]["headers"]["x-relmq-reason"])
 
     def test_a_lost_connection_changes_no_order(self) -> None:
         self.service.follow(lambda _: None)
