@@ -213,8 +213,8 @@ static const char *to_matched_time(datum *v, const relmq__sql_type *type)
 		return wrong;
 
 	const char *point = memchr(v->text, '.', v->len);
-	ptrdiff_t places = point != NULL ? v->text + v->len - (point + 1) : 0;
-	if (type->rounds && places > type->places && point[1 + type->places] >= '5')
+	bool is_too_long = point != NULL && v->text + v->len - (point + 1) > type->places;
+	if (type->rounds && is_too_long && point[1 + type->places] >= '5')
 		return "has a fraction of a second that the server rounds up and a handler cuts, so it may find a wrong"
 		       " row; round it by CAST(), or cut it by DATE_FORMAT()";
 	return to_time(v, type, type->places);
