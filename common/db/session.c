@@ -284,14 +284,19 @@ const char *relmq__db_settings_sql(const relmq__db *db, char sql[RELMQ__DB_SETTI
 	bool has_hypergraph = !db->is_mariadb && mysql_get_server_version(db->mysql) >= 90000;
 	char limits[SILENCE_SIZE];
 
+	/* A `sql` handler must see all warnings of an IGNORE. MariaDB would list only 64; MySQL lets no account raise its
+	 * 1,024. */
+	bool lists_more_warnings = db->is_mariadb && db->server_defaults.sql_mode[0] != '\0';
+
 	(void) snprintf(sql, RELMQ__DB_SETTINGS_SIZE,
 	    "SET NAMES utf8mb4, SESSION time_zone = '+00:00',"
 	    " SESSION sql_mode = %s,"
 	    " %s, SESSION innodb_lock_wait_timeout = %u,"
-	    " SESSION lock_wait_timeout = %u, " OWN_VALUES "%s",
+	    " SESSION lock_wait_timeout = %u, " OWN_VALUES "%s%s",
 	    db->server_defaults.sql_mode[0] != '\0' ? db->server_defaults.sql_mode : own_mode,
 	    silence_limits(db, limits), db->lock_wait_s, db->lock_wait_s,
-	    has_hypergraph ? ", SESSION optimizer_switch = 'hypergraph_optimizer=off'" : "");
+	    has_hypergraph ? ", SESSION optimizer_switch = 'hypergraph_optimizer=off'" : "",
+	    lists_more_warnings ? ", SESSION max_error_count = 65535" : "");
 	return sql;
 }
 

@@ -110,8 +110,7 @@ static relmq_code check_stored_code(const relmq__sql_unit *p, relmq__error *err)
 		    " call a procedure without that statement",
 		    (int) word.len, word.at, p->name);
 
-	bool prepares = strcasestr(p->text, "PREPARE") != NULL || strcasestr(p->text, "IMMEDIATE") != NULL;
-	word = find_ignoring(p->text, p->text + strlen(p->text), prepares);
+	word = find_ignoring(p->text, p->text + strlen(p->text), p->runs_strings);
 	if (word.kind != RELMQ__SQL_END)
 		return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
 		    "%.*s IGNORE in %s %s would cut a value that does not fit, and relmq could not see that; remove"

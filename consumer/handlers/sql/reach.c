@@ -11,7 +11,7 @@
 #include "base/fit.h"
 #include "db/literal.h"
 
-enum { NAME_SIZE = 64 * 4 + 1, TARGETS_MAX = 5000 };
+enum { NAME_SIZE = 64 * 4 + 1, GIVEN_SIZE = 512, TARGETS_MAX = 5000 };
 
 typedef enum target_kind { PROCEDURE, FUNCTION, TABLE } target_kind;
 
@@ -25,6 +25,7 @@ typedef struct target {
 	bool is_called;         /* as in relmq__sql_unit */
 	char schema[NAME_SIZE]; /* "": the session's database */
 	char name[NAME_SIZE];
+	char given[GIVEN_SIZE]; /* for an INSERT: columns to which it gives values, as ",a,b,"; may lack some */
 } target;
 
 typedef struct search {
@@ -49,6 +50,25 @@ static void copy_name(search *s, char out[NAME_SIZE], const relmq__sql_tokens *t
 	free(name);
 }
 
+/* Lists the columns that an INSERT names in the brackets at `open`. With a NULL or DEFAULT among its values, the server
+ * may still choose the id, so none is listed. */
+static void list_given_columns(search *s, char out[GIVEN_SIZE], const relmq__sql_tokens *tokens, int open)
+{
+	if (!relmq__sql_among(tokens, open, "(") || relmq__sql_among(tokens, open + 1, "SELECT WITH ("))
+		return;
+	for (int i = open; i <= tokens->count && !relmq__sql_among(tokens, i, "DUPLICATE"); i++)
+		if (relmq__sql_among(tokens, i, "NULL DEFAULT") && relmq__sql_among(tokens, i - 1, "( , SELECT"))
+			return;
+
+	out[0] = ',';
+	for (int i = open + 1; i < tokens->count && relmq__sql_among(tokens, i - 1, "( ,"); i += 2) {
+		char column[NAME_SIZE];
+		size_t len = strlen(out);
+		copy_name(s, column, tokens, i);
+		(void) relmq__fit_text(out + len, GIVEN_SIZE - len, "%s,", column);
+	}
+}
+
 static void add_target(
     search *s, target_kind kind, unsigned events, const relmq__sql_tokens *tokens, relmq__sql_span name)
 {
@@ -63,10 +83,14 @@ static void add_target(
 	else
 		(void) snprintf(t.schema, sizeof(t.schema), "%s", s->schema);
 
+	if ((events & RELMQ__SQL_INSERTS) != 0)
+		list_given_columns(s, t.given, tokens, name.last + 1);
+
 	const target *all = (const void *) s->targets.data;
 	size_t count = s->targets.len / sizeof(t);
 	for (size_t i = 0; i < count; i++) {
-		bool is_same_use = all[i].kind == kind && all[i].events == events && all[i].is_called == t.is_called;
+		bool is_same_use = all[i].kind == kind && all[i].events == events && all[i].is_called == t.is_called &&
+		    strcmp(all[i].given, t.given) == 0;
 		if (is_same_use && strcmp(all[i].name, t.name) == 0 && strcmp(all[i].schema, t.schema) == 0)
 			return;
 	}
@@ -125,6 +149,29 @@ static void read_statement(search *s, const char *at, const char *end)
 	free(copy);
 }
 
+static relmq__sql_token next_token(relmq__sql_token t, const char *end)
+{
+	do
+		t = relmq__sql_next(t.at + t.len, end);
+	while (t.kind == RELMQ__SQL_BLANK);
+	return t;
+}
+
+/* Whether the code has PREPARE or EXECUTE IMMEDIATE, which run a string. */
+static bool runs_strings(const char *code)
+{
+	const char *end = code + strlen(code);
+	relmq__sql_token t = { RELMQ__SQL_BLANK, code, 0 };
+
+	while ((t = next_token(t, end)).kind != RELMQ__SQL_END) {
+		if (relmq__sql_is_word(t, "PREPARE"))
+			return true;
+		if (relmq__sql_is_word(t, "EXECUTE") && relmq__sql_is_word(next_token(t, end), "IMMEDIATE"))
+			return true;
+	}
+	return false;
+}
+
 /* With `reads_strings`, each string counts as code too. */
 static void read_code(search *s, const char *at, const char *end, bool reads_strings)
 {
@@ -155,7 +202,7 @@ static void add_unit(search *s, const target *origin, const char *text)
 	}
 
 	relmq__sql_unit *u = &r->units[r->count++];
-	*u = (relmq__sql_unit){ .text = strdup(text), .statement = s->statement };
+	*u = (relmq__sql_unit){ .text = strdup(text), .statement = s->statement, .runs_strings = runs_strings(text) };
 	if (origin != NULL) {
 		u->name = strdup(origin->name);
 		u->kind = kinds_of_code[origin->kind];
@@ -166,8 +213,7 @@ static void add_unit(search *s, const target *origin, const char *text)
 	s->schema = origin != NULL ? origin->schema : "";
 	s->is_called = origin == NULL || origin->is_called;
 	s->catches = origin != NULL && strcasestr(text, "HANDLER") != NULL;
-	bool prepares = strcasestr(text, "PREPARE") != NULL || strcasestr(text, "IMMEDIATE") != NULL;
-	read_code(s, text, text + strlen(text), prepares);
+	read_code(s, text, text + strlen(text), u->runs_strings);
 }
 
 /* --- looking names up ------------------------------------------------------------------------- */
@@ -216,14 +262,6 @@ static MYSQL_ROW next_row(MYSQL_RES *rows)
 	return rows != NULL ? mysql_fetch_row(rows) : NULL;
 }
 
-static relmq__sql_token next_token(relmq__sql_token t, const char *end)
-{
-	do
-		t = relmq__sql_next(t.at + t.len, end);
-	while (t.kind == RELMQ__SQL_BLANK);
-	return t;
-}
-
 /* Finds the code in a CREATE statement, or returns NULL. It begins with the same token as `listed`, behind a routine's
  * parameters or a trigger's FOR EACH ROW. */
 static const char *find_body(const char *create, target_kind kind, const char *listed)
@@ -245,13 +283,13 @@ static const char *find_body(const char *create, target_kind kind, const char *l
 	return NULL;
 }
 
-/* Adds the routine or trigger `name`. MySQL's information_schema lists its strings without their escapes, as 'can't',
- * so that code and strings would swap places. Only SHOW CREATE has the true text. */
+/* Adds the routine or trigger `name`. information_schema lists its strings without their escapes, as '\' and on MySQL
+ * as 'can't', so that code and strings would swap places. Only SHOW CREATE has the true text. */
 static void add_stored_code(search *s, const target *t, const char *schema, const char *name, const char *listed)
 {
-	enum { CREATE_STATEMENT = 2 };
+	enum { SQL_MODE = 1, CREATE_STATEMENT };
 	static const char *const kinds[] = { [PROCEDURE] = "PROCEDURE", [FUNCTION] = "FUNCTION", [TABLE] = "TRIGGER" };
-	if (listed == NULL || s->db->is_mariadb || strpbrk(listed, "'\"") == NULL) {
+	if (listed == NULL || strpbrk(listed, s->db->is_mariadb ? "\\" : "'\"") == NULL) {
 		add_unit(s, t, listed);
 		return;
 	}
@@ -260,8 +298,13 @@ static void add_stored_code(search *s, const target *t, const char *schema, cons
 	relmq__sql_addf(&sql, "SHOW CREATE %s %s:name.%s:name", kinds[t->kind], schema, name);
 	MYSQL_RES *rows = ask(s, &sql);
 	MYSQL_ROW row = next_row(rows);
+	char *create = row != NULL ? row[CREATE_STATEMENT] : NULL;
 
-	const char *create = row != NULL ? row[CREATE_STATEMENT] : NULL;
+	/* relmq's lexer takes each backslash for an escape. */
+	if (create != NULL && strstr(row[SQL_MODE], "NO_BACKSLASH_ESCAPES") != NULL)
+		for (char *at = strchr(create, '\\'); at != NULL; at = strchr(at, '\\'))
+			*at = '/';
+
 	add_unit(s, t, create != NULL ? find_body(create, t->kind, listed) : NULL);
 	mysql_free_result(rows);
 }
@@ -323,8 +366,8 @@ static void follow_triggers(search *s, const target *t)
 	mysql_free_result(rows);
 }
 
-/* Extends reach->ask_ids by the table's AUTO_INCREMENT column, if the account may read it. A BIGINT is left out: no
- * table counts that far, so it is not worth a query for each message. */
+/* Extends reach->ask_ids by the table's AUTO_INCREMENT column, if the account may read it, and the statement lets the
+ * server fill it. A BIGINT is left out: no table counts that far, so it is not worth a query for each message. */
 static void watch_ids(search *s, const target *t)
 {
 	enum { SCHEMA, COLUMN, HIGHEST };
@@ -335,8 +378,11 @@ static void watch_ids(search *s, const target *t)
 	    "TABLE_SCHEMA", "TABLE_NAME", t);
 
 	for (MYSQL_ROW row; (row = next_row(rows)) != NULL;) {
-		if (row[HIGHEST] == NULL)
+		char among_given[NAME_SIZE + 2];
+		(void) relmq__fit_text(among_given, sizeof(among_given), ",%s,", row[COLUMN]);
+		if (row[HIGHEST] == NULL || strcasestr(t->given, among_given) != NULL)
 			continue;
+
 		relmq__buf *sql = &s->reach->ask_ids;
 		relmq__sql_addf(sql, "%sSELECT CONCAT(%s:text, '.', %s:text) FROM %s:name.%s:name WHERE %s:name = %s",
 		    sql->len > 0 ? " UNION ALL " : "", t->name, row[COLUMN], row[SCHEMA], t->name, row[COLUMN],

@@ -10,8 +10,9 @@ typedef struct relmq__sql_unit {
 	char *name;       /* of a routine, or of a trigger's table; NULL: a statement of the handler */
 	const char *kind; /* for people, before the name: "procedure", "function" or "a trigger of" */
 	char *text;
-	size_t statement; /* the index of the first statement that leads here */
-	bool is_called;   /* a procedure to which only CALLs lead, and no trigger or function */
+	size_t statement;  /* the index of the first statement that leads here */
+	bool runs_strings; /* it has PREPARE or EXECUTE IMMEDIATE, so its strings may be code */
+	bool is_called;    /* a procedure to which only CALLs lead, and no trigger or function */
 } relmq__sql_unit;
 
 typedef struct relmq__sql_reach {

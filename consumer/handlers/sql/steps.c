@@ -241,6 +241,11 @@ static bool check_warnings(batch *b, size_t i)
 	    (rows == NULL || (s.messages > 1 && mysql_num_rows(rows) < b->multi.results[i].warnings)))
 		code = relmq__fail(&err, RELMQ_EINTERNAL, 0, "the server has not shown all warnings");
 
+	if (code == RELMQ_OK && s.set->all[s.index].ignores && mysql_num_rows(rows) < b->multi.results[i].warnings)
+		code = relmq__fail(&err, RELMQ_EINVAL, 0,
+		    "IGNORE has left more warnings than the server lists, so it may have lost a row or cut a value; skip"
+		    " duplicates by ON DUPLICATE KEY UPDATE or WHERE NOT EXISTS instead");
+
 	if (code != RELMQ_OK)
 		relmq__sql_step_fail_with(b, &s, &err);
 	return code == RELMQ_OK;

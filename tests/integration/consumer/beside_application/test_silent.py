@@ -66,6 +66,16 @@ class Ignore(Silent):
                             "ALTER TABLE paid ALTER tenant SET DEFAULT 7")
         self.assertEqual(self.number("SELECT SUM(tenant) FROM paid"), 21)
 
+    def test_many_duplicates_hide_no_other_warning(self):
+        self.sql("CREATE TABLE staged (n INT, code TEXT); CREATE TABLE codes (n INT PRIMARY KEY, code CHAR(2));"
+                 "INSERT INTO staged VALUES " + ",".join(f"({n}, 'a')" for n in range(1100)) + ";"
+                 "INSERT INTO codes SELECT * FROM staged; INSERT INTO staged VALUES (2000, 'summer')")
+        self.use("INSERT IGNORE INTO codes SELECT * FROM staged WHERE n < :payload.n ORDER BY n")
+        self.write(1000, 3000)
+        self.start("relmq", "run")
+        self.until_parked_for("the server changed a value" if self.is_mariadb() else "more warnings than the server")
+        self.until_done(1)
+
     def test_a_statement_without_a_parameter_cuts_no_value(self):
         self.sql("CREATE TABLE staged (code TEXT); CREATE TABLE codes (code CHAR(2))")
         self.use("INSERT INTO staged VALUES (:payload.n)", "INSERT IGNORE INTO codes SELECT code FROM staged",
@@ -147,6 +157,16 @@ class LastId(Silent):
                     " INSERT INTO accounts (customer, cents) VALUES (n, 100); END")
         self.expect_no_harm("CALL store(:payload.n)")
 
+    def test_a_null_for_the_id(self):
+        self.expect_no_harm("REPLACE INTO accounts (id, customer, cents) VALUES (NULL, :payload.n, 100)")
+
+    def test_an_upsert_with_its_own_ids_does_not_wait(self):
+        self.sql("CREATE TABLE mirror (n INT, id INT AUTO_INCREMENT PRIMARY KEY)")
+        self.use("INSERT INTO mirror (n, `ID`) VALUES (1, :payload.n) ON DUPLICATE KEY UPDATE n = NULL")
+        self.write(2147483647, 1, 1)
+        self.start("relmq", "run")
+        self.until_done(3)
+
     def test_a_key_of_two_columns(self):
         self.expect_no_harm(f"INSERT {self.STORE}", key="id, day")
 
@@ -168,6 +188,15 @@ class Apostrophes(Silent):
         self.assertIn("INSERT IGNORE in procedure book", self.verdict_on("INSERT IGNORE INTO effects VALUES (n)"))
         self.assertIn("a MyISAM table", self.verdict_on("INSERT INTO log VALUES (n)"))
 
+    def test_the_code_behind_a_backslash_is_checked(self):
+        for mode, backslash in ("", r"'\\'"), ("NO_BACKSLASH_ESCAPES", r"'\'"):
+            self.sql("DROP PROCEDURE IF EXISTS book")
+            cursor = self.session().cursor()
+            cursor.execute(f"SET sql_mode = '{mode}'")
+            cursor.execute(f"CREATE DEFINER = {self.config['mysql']['user']} PROCEDURE book (path TEXT)"
+                           f" BEGIN DO REPLACE(path, {backslash}, '/'); COMMIT; END")
+            self.assertIn("COMMIT in procedure book", self.use("CALL book(:payload.n)"), mode)
+
     def test_a_string_is_no_code(self):
         self.assertNotIn("procedure book", self.verdict_on("INSERT INTO effects VALUES (n)"))
         self.write(1)
@@ -186,6 +215,10 @@ class Variants(Silent):
     def test_a_prepared_ignore_is_refused(self):
         self.create("PROCEDURE book () BEGIN PREPARE s FROM 'UPDATE IGNORE stops SET passed = 1e20'; EXECUTE s; END")
         self.assertIn("UPDATE IGNORE in procedure book", self.use("CALL book()"))
+
+    def test_words_in_a_string_that_nothing_runs_are_no_code(self):
+        self.create("PROCEDURE book (prepared_by INT) DO 'Could not update ignore list; retry immediately'")
+        self.assertNotIn("IGNORE", self.use("CALL book(:payload.n)").upper())
 
     def test_a_hint_for_another_zone_is_refused_where_it_is_obeyed(self):
         update = "UPDATE /*+ SET_VAR(time_zone = '{}') */ stops SET passed = :payload.n"
