@@ -263,11 +263,16 @@ static bool has_its_turn(replay_job *c, const relmq__parked *m)
 		c->turns_queue = queue;
 	}
 
+	/* A message counts for --limit only in its turn. */
 	bool has_turn = relmq__key_turns_take(&c->turns, queue, m->id);
-	if (!has_turn && !c->walks_again)
+	if (!has_turn && !c->walks_again) {
 		c->held++;
-	if (has_turn && c->walks_again)
+		c->selected.taken--;
+	}
+	if (has_turn && c->walks_again) {
 		c->held--;
+		c->selected.taken++;
+	}
 	return has_turn;
 }
 
@@ -282,7 +287,7 @@ static relmq__decision choose(void *arg, relmq__msg *msg, const relmq__parked *m
 {
 	replay_job *c = arg;
 	relmq__address to;
-	if (!c->walks_again && relmq__selector_is_over(&c->selected))
+	if (relmq__selector_is_over(&c->selected))
 		return RELMQ__ENOUGH;
 	if (!is_selected(c, m))
 		return RELMQ__KEEP;
@@ -311,7 +316,7 @@ static relmq__decision choose(void *arg, relmq__msg *msg, const relmq__parked *m
 		return RELMQ__KEEP;
 	}
 
-	if (c->yes && !has_its_turn(c, m))
+	if (!has_its_turn(c, m))
 		return RELMQ__KEEP;
 	if (c->yes && !add_flags(c, msg, m)) {
 		c->mover.failed.code = relmq__fail_nomem(&c->mover.failed);
@@ -328,7 +333,8 @@ static relmq__decision choose(void *arg, relmq__msg *msg, const relmq__parked *m
 static bool must_end(const replay_job *c)
 {
 	bool lacks_facts = !c->flags.force && c->unread.code != RELMQ_OK;
-	return *c->mover.walk.stop || c->mover.failed.code != RELMQ_OK || lacks_facts;
+	bool has_failed = c->mover.failed.code != RELMQ_OK || lacks_facts;
+	return has_failed || *c->mover.walk.stop || relmq__selector_is_over(&c->selected);
 }
 
 /* The counts of what is parked are those of the first walk. */

@@ -178,6 +178,13 @@ class EitherStore:
         self.assertIn("4 of 4 parked message(s) replayed", self.replay())
         self.until_sql(EFFECTS + " WHERE msg_id <> 'other'", "v1,v2,v3")
 
+    def test_a_limit_and_a_dry_run_take_the_earliest_dead_letters(self):
+        self.begin()
+        self.fail_again_in_reverse()
+        self.assertRegex(self.call("relmq", "parked", "replay", "--key", "price"), "(?s)v1.*v2.*v3")
+        self.replay("--key", "price", "--limit", "2")
+        self.until_sql(EFFECTS, "v1,v2")
+
     def test_the_page_replays_the_dead_letters_of_a_key_in_their_turns(self):
         self.begin()
         self.fail_again_in_reverse()
