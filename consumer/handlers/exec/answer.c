@@ -48,7 +48,8 @@ static bool has_misspelt_member(const json_t *answer)
 		bool is_near =
 		    strcasecmp(name, "emit") == 0 || strcasecmp(name, "emits") == 0 || strcasecmp(name, "reply") == 0;
 		bool is_exact = strcmp(name, "emit") == 0 || strcmp(name, "reply") == 0;
-		if (is_near && !is_exact && !json_is_null(value))
+		bool is_empty = json_is_null(value) || (json_is_array(value) && json_array_size(value) == 0);
+		if (is_near && !is_exact && !is_empty)
 			return true;
 	}
 	return false;

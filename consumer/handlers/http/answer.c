@@ -385,8 +385,15 @@ static relmq_code check_unobeyed(
 }
 
 /* A framework encodes JSON a second time if it gets that as text, and some put a single result into an array. */
-static relmq_code check_wrapped(const relmq_delivery *d, const relmq__buf *wrapper, relmq__error *err)
+static relmq_code check_wrapped(const relmq_delivery *d, const relmq__http_body *body, relmq__error *err)
 {
+	const relmq__buf *wrapper = &body->wrapper;
+	if (wrapper->failed && body->first == '"' && body->head[0] == '{')
+		return relmq__fail(
+		    err, RELMQ_ETOOBIG, 0, "is an object inside a string of over 1 MiB: send the plain object");
+	if (wrapper->len == 0)
+		return RELMQ_OK;
+
 	relmq__json_stream inner = unread.members;
 	if (wrapper->data[0] == '[') {
 		relmq__json_stream_read(&inner, wrapper->data + 1, wrapper->len - 1);
@@ -413,8 +420,8 @@ static void read_body(relmq_delivery *d, const relmq__http_answer *a)
 		code = check_unobeyed(d, &body->members, "Content-Type: application/json", &err);
 	else if (code == RELMQ_OK)
 		code = take_members(d, &body->members, &err);
-	if (code == RELMQ_OK && body->wrapper.len > 0)
-		code = check_wrapped(d, &body->wrapper, &err);
+	if (code == RELMQ_OK)
+		code = check_wrapped(d, body, &err);
 
 	/* The server may have done its work, but the messages to emit may be incomplete. Repeating the request is better
 	 * than losing them, unless the next answer would be as large. */

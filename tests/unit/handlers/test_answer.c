@@ -46,7 +46,7 @@ static const struct {
 	{ "{\"verdict\":\"done\",\"emit\":{}}", RELMQ_RETRY, SENSE "emit: is not an array" },
 	{ "{\"verdict\":\"done\",\"Emit\":[{}]}", RELMQ_RETRY, SENSE "write the members emit and reply exactly so" },
 	{ "{\"verdict\":\"done\",\"emits\":[{}]}", RELMQ_RETRY, SENSE "write the members emit and reply exactly so" },
-	{ "{\"verdict\":\"done\",\"Emit\":null}", RELMQ_DONE, "" },
+	{ "{\"verdict\":\"done\",\"Emit\":null,\"emits\":[]}", RELMQ_DONE, "" },
 	{ EMIT("1"), RELMQ_RETRY, SENSE "emit[0]: is not an object" },
 	{ EMIT("{\"routing_key\":\"q\"},{}"), RELMQ_RETRY, SENSE "emit[1]: message: routing_key must not be empty" },
 	{ ROUTED("\"key\":5"), RELMQ_RETRY, SENSE "emit[0].key: is not plain text" },
