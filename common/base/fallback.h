@@ -22,6 +22,7 @@
 	X(BODIES_IN_MEMORY, "bodies-in-memory", true, true)          \
 	X(RETRIES_IN_MEMORY, "retries-in-memory", true, true)        \
 	X(UNRECORDED_FAILURES, "unrecorded-failures", false, true)   \
+	X(REFUSED_SERVER, "refused-server", true, false)             \
 	X(REFUSED_FEATURE, "refused-feature", false, false)
 
 #define RELMQ__AS_FALLBACK(constant, name, is_problem, is_noted_at_use) RELMQ__FALLBACK_##constant,

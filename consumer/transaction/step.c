@@ -218,7 +218,8 @@ static relmq_code abandon(relmq__db *db, relmq__buf *sql, const step *s, const s
 {
 	relmq__error ignored;
 	uint64_t deleted = 0;
-	bool may_be_ours = running->name != s->name || !in_transaction(db);
+	bool has_ended = !in_transaction(db);
+	bool may_be_ours = running->name != s->name || has_ended;
 
 	(void) give_up(db, code);
 	if (may_be_ours) {
@@ -226,6 +227,8 @@ static relmq_code abandon(relmq__db *db, relmq__buf *sql, const step *s, const s
 		if (removed == RELMQ_OK && deleted > 0)
 			note_end(s, true);
 	}
+	if (has_ended && code == RELMQ_EREFUSED && !s->faults->ended) /* the function has rolled back */
+		note_end(s, false);
 
 	if (in_transaction(db)) /* the step's function may have switched autocommit off */
 		(void) relmq__db_runf(db, NULL, &ignored, deleted > 0 ? "COMMIT" : "ROLLBACK");

@@ -3,6 +3,7 @@
 #include "base/contact.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/fallback.h"
 #include "base/log.h"
 #include "base/minmax.h"
 #include "consumer/inbox/inbox.h"
@@ -202,8 +203,12 @@ static relmq_code check_server(relmq__worker_context *w, relmq__error *err)
 	for (size_t i = 0; i < w->env->queue_count && code == RELMQ_OK; i++)
 		code = relmq__handler_session_check(&w->env->queues[i], &w->db, err);
 
-	if (code == RELMQ_ECONFIG && atomic_load(&w->env->sessions->checked))
+	if (code == RELMQ_OK)
+		relmq__fallback_end(RELMQ__FALLBACK_REFUSED_SERVER, "");
+	if (code == RELMQ_ECONFIG && atomic_load(&w->env->sessions->checked)) {
+		(void) relmq__fallback_note(RELMQ__FALLBACK_REFUSED_SERVER, "", "all messages wait: %s", err->text);
 		err->flags = RELMQ_F_RETRY;
+	}
 	return code;
 }
 

@@ -70,6 +70,7 @@ class Changes(Shop):
             self.until(lambda: "time zone +05:00 is not UTC" in self.process.log() or
                        self.number("SELECT SUM(n) FROM seen"))
             self.assertEqual(self.number("SELECT SUM(n) FROM seen"), 0, kind)
+            self.until(lambda: "all messages wait" in self.call("relmq", "status", status=(0, 3)))
 
             self.sql("SET GLOBAL time_zone = '+00:00'")
             self.written += 1

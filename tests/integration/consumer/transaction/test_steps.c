@@ -12,6 +12,7 @@
 #include <relmq/step.h>
 
 #include "consumer/delivery/delivery.h"
+#include "consumer/transaction/step.h"
 #include "support/consumer/testconsumer.h"
 #include "support/fakes/testgate.h"
 #include "support/outbox/testoutbox.h"
@@ -383,6 +384,25 @@ Test(steps, a_step_that_commits_and_fails_parks_its_message)
 	put_numbered(&e, e.queue, 1, 1, 1, NULL);
 	consume(on_message_whose_step_commits_and_fails, NULL);
 	cr_expect_eq(worked(), 1);
+}
+
+static relmq_verdict on_message_whose_step_rolls_back_and_fails(relmq_delivery *d, MYSQL *tx, void *arg)
+{
+	order broken = { .first = "ROLLBACK", .then = WORK, .verdict = RELMQ_REJECT };
+	(void) tx;
+	(void) arg;
+	relmq_consumer_stop(consumer);
+
+	relmq_verdict verdict = relmq_step(d, NULL, "work", obey, &broken);
+	cr_expect(d->txn.steps->faults.ended, "status would not tell");
+	return verdict;
+}
+
+Test(steps, a_step_that_rolls_back_and_fails_is_reported)
+{
+	expected_parked = 1;
+	put_numbered(&e, e.queue, 1, 1, 1, NULL);
+	consume(on_message_whose_step_rolls_back_and_fails, NULL);
 }
 
 /* The batch fails after two of three steps. Those two are skipped when the messages run again. */
