@@ -106,6 +106,7 @@ typedef enum relmq_verdict {
  *   - wait_timeout, and MariaDB's max_statement_time, bound how long a dead or stuck handler keeps its locks. For a
  *     `sql` handler, so do net_read_timeout and net_write_timeout.
  *   - autocommit is on, session_track_* report changes of the session, and optimizer_switch lacks the hypergraph.
+ *   - MariaDB's max_error_count is 65535, so that no warning is hidden.
  *   - mysql_affected_rows() counts changed rows, not found ones, because relmq's claims depend on that.
  *
  * docs/reference/SQL_HANDLERS.md has the details.
