@@ -149,7 +149,7 @@ static relmq_code consume_queue(relmq__channel *c, unsigned index, relmq__error 
 	    relmq__work_queue_must_wait(q) || !relmq__sole_may_subscribe(&r->presence, index, &turn);
 	if (!r->by_queue[index].waits)
 		code = consume(c, index, q->settings->queue, r->by_queue[index].prefetch, err);
-	relmq__sole_end_turn(&turn);
+	relmq__db_close(&turn);
 
 	r->presence.last_delivery_ms[index] = relmq__now_ms();
 	note_consumed(r, index, code == RELMQ_OK);

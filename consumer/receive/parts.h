@@ -29,7 +29,7 @@ typedef struct relmq__home_check {
 /* A queue that holds keys, and whose arguments are not relmq's, may lack x-single-active-consumer. */
 typedef struct relmq__sole_check {
 	bool is_needed;
-	bool stands_by; /* the last check has found another consumer */
+	relmq_code obstacle; /* of the last check. RELMQ_EREFUSED: another consumer; any other error: a server */
 	int64_t due_ms;
 } relmq__sole_check;
 
@@ -67,10 +67,8 @@ bool relmq__presence_silent(const relmq__presence *p, size_t first, size_t end);
 /* --- sole.c ---------------------------------------------------------------------------------- */
 
 /** Whether this process may subscribe to the queue now. `turn` may then hold a lock that keeps other processes from
- *  doing the same. False: ask again later, as often as you like. */
+ *  doing the same, so close it after the subscription, and also after false. False: ask again later, at any time. */
 bool relmq__sole_may_subscribe(relmq__presence *p, size_t index, relmq__db *turn);
-/** Call after that question and the subscription, whatever the answer was. */
-void relmq__sole_end_turn(relmq__db *turn);
 
 /* --- channel.c ------------------------------------------------------------------------------- */
 
