@@ -50,6 +50,8 @@ static const char *const missings[] = { "null", "reject", NULL };
 
 static const char *const http2_uses[] = { "auto", "offer", "never", NULL };
 
+static const char *const verdict_needs[] = { "optional", "required", NULL };
+
 static const relmq__config_key handler_keys[] = {
 	{ "kind", CHOICE(handler_settings, kind), .flags = RELMQ__CONFIG_REQUIRED, .choices = handler_kinds,
 	    .help = "Kind of handler. Use saga only for the queue of an entry in sagas. With embedded, "
@@ -77,6 +79,9 @@ static const relmq__config_key handler_keys[] = {
 	    .help = "http, required: the http:// or https:// URL that receives a POST for each message" },
 	{ "headers_file", FILE_AT(handler_settings, headers_file), .fallback = "",
 	    .help = "http: file with additional header lines, such as Authorization" },
+	{ "verdict", CHOICE(handler_settings, verdict), .fallback = "optional", .choices = verdict_needs,
+	    .help = "http: whether the status alone decides. required: a message is done or rejected only if the "
+	            "answer's JSON says so, as that of relmq's wrappers does" },
 	{ "cloudevents_source", TEXT(handler_settings, cloudevents_source), .fallback = "", .max = 1024,
 	    .help = "http: send each message as a CloudEvent in binary mode, with this source, such as /shop/orders; "
 	            "empty: no CloudEvents" },

@@ -36,6 +36,7 @@ static relmq_code check_handler(const relmq__handler_settings *h, size_t i, cons
 		{ "argument", RELMQ__HANDLER_PLUGIN, is_there(h->argument), NULL },
 		{ "url", RELMQ__HANDLER_HTTP, is_there(h->url), "an address" },
 		{ "headers_file", RELMQ__HANDLER_HTTP, is_there(h->headers_file), NULL },
+		{ "verdict", RELMQ__HANDLER_HTTP, h->verdict != RELMQ__VERDICT_OPTIONAL, NULL },
 		{ "cloudevents_source", RELMQ__HANDLER_HTTP, is_there(h->cloudevents_source), NULL },
 		{ "http2", RELMQ__HANDLER_HTTP, h->http2 != RELMQ__HTTP2_AUTO, NULL },
 		{ "tls", RELMQ__HANDLER_HTTP, tls, NULL },

@@ -115,6 +115,8 @@ typedef struct relmq__handler_case { /* sql: an entry of `when` */
 
 typedef enum relmq__http2 { RELMQ__HTTP2_AUTO = 0, RELMQ__HTTP2_OFFER, RELMQ__HTTP2_NEVER } relmq__http2;
 
+typedef enum relmq__verdict_need { RELMQ__VERDICT_OPTIONAL = 0, RELMQ__VERDICT_REQUIRED } relmq__verdict_need;
+
 typedef struct relmq__handler_settings {
 	int kind;                     /* relmq__handler_kind */
 	relmq__statement *statements; /* sql                 */
@@ -129,6 +131,7 @@ typedef struct relmq__handler_settings {
 	char *argument; /* plugin: handed to open()  */
 	char *url;      /* http                      */
 	char *headers_file;
+	int verdict;              /* http: relmq__verdict_need */
 	int http2;                /* http: relmq__http2 */
 	char *cloudevents_source; /* http: NULL or "": no CloudEvents */
 	relmq__tls_settings tls;  /* http: `enabled` is unused, the URL decides */
