@@ -9,7 +9,7 @@ const relmq__option relmq__usage_init_options[] = {
 	{ "--url", "URL", .help = "handle its messages by a POST to this address" },
 	{ "--management-url", "URL", .help = "the broker's management API, such as http://HOST:15672" },
 	{ "--offline", .help = "do not try the logins" },
-	{ "--force", .help = "replace files that exist" },
+	{ "--force", .help = "replace files that exist, but keep a page's password and a token" },
 	{ 0 },
 };
 

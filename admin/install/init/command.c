@@ -110,7 +110,7 @@ static int compose_and_check(relmq__init *in)
 	    RELMQ_OK)
 		return relmq__program_misuse("%s", err.text);
 
-	s.mysql.password_file[0] = s.rabbitmq.password_file[0] = '\0';
+	s.mysql.password_file[0] = s.rabbitmq.password_file[0] = s.serve.password_file[0] = '\0';
 	if (relmq__settings_complete(&s, "init", &err) != RELMQ_OK)
 		return relmq__program_misuse("%s", err.text);
 
@@ -139,6 +139,15 @@ static void tell_choices(const relmq__init *in)
 	(void) puts(in->doorbell
 	        ? "  \"doorbell\": true          the binary log wakes the relay"
 	        : "  \"doorbell\": false         the relay polls; true needs log_bin and the replication rights");
+
+	(void) printf("  \"password_file\"           the page takes any user name, and the password in %s\n",
+	    in->paths[RELMQ__INIT_PAGE_PASSWORD]);
+	if (relmq__args_has(in->args, "--url")) {
+		(void) printf("  \"headers_file\"            set RELMQ_TOKEN in your service to the token in %s\n",
+		    in->paths[RELMQ__INIT_HANDLER_HEADERS]);
+		(void) puts("  \"verdict\": \"required\"     a message is done only if your service answers "
+		            "{\"verdict\": \"done\"}, as relmq's wrappers do");
+	}
 
 	if (in->has_broker && !relmq__args_has(in->args, "--management-url"))
 		(void) puts(
@@ -173,6 +182,8 @@ static int init(relmq__init *in)
 		status = relmq__init_name_files(in);
 	if (status == RELMQ__EXIT_OK && !relmq__args_has(in->args, "--offline"))
 		status = relmq__init_ask_servers(in);
+	if (status == RELMQ__EXIT_OK)
+		status = relmq__init_make_secrets(in);
 	if (status == RELMQ__EXIT_OK)
 		status = compose_and_check(in);
 	if (status == RELMQ__EXIT_OK)

@@ -11,6 +11,13 @@
 #include "program/program.h"
 #include "settings/config.h"
 
+static const char *const secret_names[RELMQ__INIT_SCHEMA] = {
+	[RELMQ__INIT_MYSQL_PASSWORD] = "mysql.password",
+	[RELMQ__INIT_RABBITMQ_PASSWORD] = "rabbitmq.password",
+	[RELMQ__INIT_PAGE_PASSWORD] = "page.password",
+	[RELMQ__INIT_HANDLER_HEADERS] = "handler.headers",
+};
+
 static bool has_content(const char *path)
 {
 	struct stat facts;
@@ -44,10 +51,8 @@ int relmq__init_name_files(relmq__init *in)
 
 	(void) snprintf(in->paths[RELMQ__INIT_CONFIG], PATH_MAX, "%s", config);
 	(void) snprintf(in->paths[RELMQ__INIT_SCHEMA], PATH_MAX, "%.*srelmq.schema.json", folder, config);
-	(void) snprintf(
-	    in->paths[RELMQ__INIT_MYSQL_PASSWORD], PATH_MAX, "%.*s%smysql.password", stem, config, usual ? "" : ".");
-	(void) snprintf(in->paths[RELMQ__INIT_RABBITMQ_PASSWORD], PATH_MAX, "%.*s%srabbitmq.password", stem, config,
-	    usual ? "" : ".");
+	for (relmq__init_file f = 0; f < RELMQ__INIT_SCHEMA; f++)
+		(void) snprintf(in->paths[f], PATH_MAX, "%.*s%s%s", stem, config, usual ? "" : ".", secret_names[f]);
 
 	struct stat facts;
 	bool exists = lstat(config, &facts) == 0;
@@ -129,7 +134,7 @@ int relmq__init_write_files(const relmq__init *in)
 	(void) umask(mask);
 
 	for (relmq__init_file f = 0; f < RELMQ__INIT_SCHEMA && !force; f++) {
-		if (in->contents[f].len == 0)
+		if (in->contents[f].len == 0 || in->is_random[f])
 			continue;
 		if (has_other_text(in->paths[f], &in->contents[f]))
 			return refuse_existing(in->paths[f]);
@@ -139,9 +144,11 @@ int relmq__init_write_files(const relmq__init *in)
 		bool secret = f < RELMQ__INIT_SCHEMA;
 		if (in->contents[f].len == 0)
 			continue;
-		if (!force && f != RELMQ__INIT_CONFIG) {
-			if (has_content(in->paths[f]))
-				continue;
+
+		bool may_replace = f == RELMQ__INIT_CONFIG || (force && !in->is_random[f]);
+		if (!may_replace && has_content(in->paths[f])) {
+			(void) printf("kept %s\n", in->paths[f]);
+			continue;
 		}
 
 		if (!write_whole(in->paths[f], &in->contents[f], secret ? 0600 : 0644 & ~mask, shared ? &old : NULL))

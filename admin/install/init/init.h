@@ -15,7 +15,9 @@ enum { RELMQ__INIT_CONCURRENCY = 100 };
 typedef enum relmq__init_file { /* in the order of writing: a configuration never names a file that is missing */
 	RELMQ__INIT_MYSQL_PASSWORD,
 	RELMQ__INIT_RABBITMQ_PASSWORD,
-	RELMQ__INIT_SCHEMA,
+	RELMQ__INIT_PAGE_PASSWORD,
+	RELMQ__INIT_HANDLER_HEADERS,
+	RELMQ__INIT_SCHEMA, /* the files before this one are secret */
 	RELMQ__INIT_CONFIG,
 	RELMQ__INIT_FILES
 } relmq__init_file;
@@ -28,6 +30,7 @@ typedef struct relmq__init {
 	const char *queue;
 	char paths[RELMQ__INIT_FILES][PATH_MAX];
 	relmq__buf contents[RELMQ__INIT_FILES]; /* empty: the file is not needed */
+	bool is_random[RELMQ__INIT_FILES];      /* a file that exists is kept, since others may know its secret */
 } relmq__init;
 
 /** Exit status 1: a server refuses, or a file is in the way; nothing is written then. */
@@ -35,7 +38,9 @@ int relmq__admin_init(const relmq__settings *none, const relmq__args *a);
 
 /** servers.c: logs in, and sets `doorbell` and `has_local_time`. Returns an exit status. */
 int relmq__init_ask_servers(relmq__init *in);
-/** text.c: fills `contents`. False: out of memory. */
+/** secrets.c: fills `contents` and `is_random` for the secret files. Returns an exit status. */
+int relmq__init_make_secrets(relmq__init *in);
+/** text.c: fills the other `contents`. False: out of memory. */
 bool relmq__init_compose(relmq__init *in);
 /** files.c: fills `paths`, and refuses an existing configuration without --force. Returns an exit status. */
 int relmq__init_name_files(relmq__init *in);

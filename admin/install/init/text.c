@@ -1,4 +1,4 @@
-/* admin/install/init/text.c - the contents of the files. */
+/* admin/install/init/text.c - the contents of the configuration and of its schema. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -92,14 +92,17 @@ static void add_rabbitmq(relmq__buf *b, const relmq__init *in)
 	relmq__json_end_object(b);
 }
 
-static void add_handler(relmq__buf *b, const relmq__args *a)
+static void add_handler(relmq__buf *b, const relmq__init *in)
 {
+	const relmq__args *a = in->args;
 	const char *url = relmq__args_text(a, "--url");
 
 	relmq__json_object(b, "handler");
 	relmq__json_string(b, "kind", url != NULL ? "http" : "sql");
 	if (url != NULL) {
 		relmq__json_string(b, "url", url);
+		add_file(b, "headers_file", in, RELMQ__INIT_HANDLER_HEADERS);
+		relmq__json_string(b, "verdict", "required");
 	} else {
 		relmq__json_array(b, "statements");
 		for (size_t i = 0; i < a->option_count; i++)
@@ -134,9 +137,13 @@ static void add_config(relmq__buf *b, const relmq__init *in)
 		relmq__json_string(b, "time_zone", "server");
 	if (relmq__args_has(in->args, "--url"))
 		relmq__json_int(b, "concurrency", RELMQ__INIT_CONCURRENCY);
-	add_handler(b, in->args);
+	add_handler(b, in);
 	relmq__json_end_object(b);
 	relmq__json_end_array(b);
+	relmq__json_end_object(b);
+
+	relmq__json_object(b, "serve");
+	add_file(b, "password_file", in, RELMQ__INIT_PAGE_PASSWORD);
 	relmq__json_end_object(b);
 	relmq__json_end_object(b);
 }
@@ -165,21 +172,10 @@ static bool print_into(relmq__buf *out, const relmq__buf *compact)
 	return ok && !out->failed;
 }
 
-static bool add_password(relmq__buf *out, const char *password)
-{
-	if (password[0] != '\0')
-		relmq__buf_addf(out, "%s\n", password);
-	return !out->failed;
-}
-
 bool relmq__init_compose(relmq__init *in)
 {
 	relmq__buf compact = { 0 };
-	bool ok = add_password(&in->contents[RELMQ__INIT_MYSQL_PASSWORD], in->s.mysql.password);
-	if (ok)
-		ok = add_password(&in->contents[RELMQ__INIT_RABBITMQ_PASSWORD], in->s.rabbitmq.password);
-	if (ok)
-		ok = print_into(&in->contents[RELMQ__INIT_SCHEMA], NULL);
+	bool ok = print_into(&in->contents[RELMQ__INIT_SCHEMA], NULL);
 
 	add_config(&compact, in);
 	if (compact.failed)

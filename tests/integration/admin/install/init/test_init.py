@@ -58,6 +58,26 @@ class Init(FirstFile):
             self.init("--force", "--offline", self.url(), "--queue", "q", *handler)
             self.assertEqual(self.made["consumer"]["queues"][0].get("concurrency"), calls)
 
+    @quick
+    def test_the_page_and_a_service_get_secrets_that_a_second_run_keeps(self):
+        arguments = ("--force", "--offline", self.url(), "--queue", "q", "--url", f"http://127.0.0.1:{self.dead_port}/")
+        out = self.init(*arguments)
+        handler, first = self.made["consumer"]["queues"][0]["handler"], self.files()
+        self.assertEqual(handler["verdict"], "required")
+        for name, form in ((self.made["serve"]["password_file"], r"\A([0-9a-f]{32})\n\Z"),
+                           (handler["headers_file"], r"\AAuthorization: Bearer ([0-9a-f]{64})\n\Z")):
+            self.assertRegex(first[name], form)
+            self.assertEqual((self.folder / name).stat().st_mode & 0o777, 0o600)
+            self.assertNotIn(first[name].split()[-1], out + self.said + self.file.read_text())
+        self.init(*arguments)
+        self.assertEqual(self.files(), first)
+
+        self.env["RELMQ_TOKEN"] = "the-services-own-token"
+        self.init(*arguments)
+        self.assertEqual(self.files()["handler.headers"], "Authorization: Bearer the-services-own-token\n")
+        self.init("--config", "other.json", "--offline", self.url())
+        self.assertNotEqual(self.files()["other.page.password"], first["page.password"])
+
     def indexes(self):
         return set(self.sql("SELECT index_name FROM information_schema.statistics WHERE table_schema = DATABASE()"
                             " AND table_name = 'message_outbox'").splitlines()) - {"PRIMARY"}
