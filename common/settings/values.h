@@ -21,6 +21,9 @@ typedef struct relmq__tls_settings {
 	char *cert_file, *key_file;
 	bool any_name;   /* `verify` leaves out the host name */
 	int min_version; /* relmq__tls_version */
+
+	/* With enabled_unset, the server's address decides about TLS: see settings/tls.h. */
+	bool enabled_unset, verify_unset;
 } relmq__tls_settings;
 
 typedef struct relmq__mysql_settings {
