@@ -145,8 +145,8 @@ static void tell_choices(const relmq__init *in)
 	if (relmq__args_has(in->args, "--url")) {
 		(void) printf("  \"headers_file\"            set RELMQ_TOKEN in your service to the token in %s\n",
 		    in->paths[RELMQ__INIT_HANDLER_HEADERS]);
-		(void) puts("  \"verdict\": \"required\"     a message is done only if your service answers "
-		            "{\"verdict\": \"done\"}, as relmq's wrappers do");
+		(void) puts("  \"verdict\": \"required\"     a message is done only if your service's answer says so, "
+		            "as that of relmq's wrappers does; remove the key if any 2xx means done");
 	}
 
 	if (in->has_broker && !relmq__args_has(in->args, "--management-url"))

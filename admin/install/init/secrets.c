@@ -45,9 +45,13 @@ int relmq__init_make_secrets(relmq__init *in)
 	add_password(&in->contents[RELMQ__INIT_MYSQL_PASSWORD], in->s.mysql.password);
 	add_password(&in->contents[RELMQ__INIT_RABBITMQ_PASSWORD], in->s.rabbitmq.password);
 
+	const char *token = getenv("RELMQ_TOKEN");
+	if (relmq__args_has(in->args, "--url") && token != NULL && strpbrk(token, ", \t") != NULL)
+		return relmq__program_misuse("init: RELMQ_TOKEN has a comma or a blank; choose a token without");
+
 	int status = add_secret(in, RELMQ__INIT_PAGE_PASSWORD, "RELMQ_SERVE_PASSWORD", PASSWORD_BYTES);
 	if (status == RELMQ__EXIT_OK && relmq__args_has(in->args, "--url")) {
-		relmq__buf_adds(&in->contents[RELMQ__INIT_HANDLER_HEADERS], "Authorization: Bearer ");
+		relmq__buf_adds(&in->contents[RELMQ__INIT_HANDLER_HEADERS], "Relmq-Token: ");
 		status = add_secret(in, RELMQ__INIT_HANDLER_HEADERS, "RELMQ_TOKEN", TOKEN_BYTES);
 	}
 

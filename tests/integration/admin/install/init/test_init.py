@@ -65,7 +65,7 @@ class Init(FirstFile):
         handler, first = self.made["consumer"]["queues"][0]["handler"], self.files()
         self.assertEqual(handler["verdict"], "required")
         for name, form in ((self.made["serve"]["password_file"], r"\A([0-9a-f]{32})\n\Z"),
-                           (handler["headers_file"], r"\AAuthorization: Bearer ([0-9a-f]{64})\n\Z")):
+                           (handler["headers_file"], r"\ARelmq-Token: ([0-9a-f]{64})\n\Z")):
             self.assertRegex(first[name], form)
             self.assertEqual((self.folder / name).stat().st_mode & 0o777, 0o600)
             self.assertNotIn(first[name].split()[-1], out + self.said + self.file.read_text())
@@ -74,7 +74,7 @@ class Init(FirstFile):
 
         self.env["RELMQ_TOKEN"] = "the-services-own-token"
         self.init(*arguments)
-        self.assertEqual(self.files()["handler.headers"], "Authorization: Bearer the-services-own-token\n")
+        self.assertEqual(self.files()["handler.headers"], "Relmq-Token: the-services-own-token\n")
         self.init("--config", "other.json", "--offline", self.url())
         self.assertNotEqual(self.files()["other.page.password"], first["page.password"])
 
