@@ -5,6 +5,7 @@ import base64
 import contextlib
 import json
 import os
+import secrets
 import shlex
 import signal
 import subprocess
@@ -54,7 +55,8 @@ class Stage:
         self.folder = Path(cleanup.enter_context(tempfile.TemporaryDirectory(prefix="relmq-example-")))
         self.programs: dict[str, subprocess.Popen[bytes]] = {}
         self.begun = time.monotonic()
-        self.env = env = dict(os.environ)
+        self.page_password = secrets.token_hex(8)
+        self.env = env = dict(os.environ, RELMQ_SERVE_PASSWORD=self.page_password)
         env.update(line.partition("=")[::2] for line in (servers / "env").read_text().splitlines())
         if broker:
             self._add_vhost()
@@ -83,6 +85,13 @@ class Stage:
         request = urllib.request.Request(f"http://127.0.0.1:{self.env['RELMQ_MGMT_PORT']}/api/{path}",
                                          None if body is None else json.dumps(body).encode(), headers, method=method)
         urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=PATIENCE_S).close()
+
+    def read_page(self, url: str) -> str:
+        """Logs in to a `relmq serve` of this stage."""
+        login = base64.b64encode(f"example:{self.page_password}".encode()).decode()
+        request = urllib.request.Request(url, headers={"Authorization": f"Basic {login}"})
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=PATIENCE_S) as answer:
+            return str(answer.read().decode())
 
     def start(self, name: str, *command: str | Path, env: dict[str, str] | None = None) -> None:
         """Starts a program in the scratch folder, with the stage's variables or `env`. Its output goes to NAME.log."""

@@ -90,13 +90,14 @@ const relmq__config_key relmq__serve_keys[] = {
 	    .help = "Host names that clients may use to reach the server, in addition to localhost and the "
 	            "server's own address" },
 	{ "password_file", FILE_AT(serve_settings, password_file), .fallback = "",
-	    .help = "File whose first line is the password for all requests (HTTP Basic, any user name); empty: the "
-	            "variable RELMQ_SERVE_PASSWORD, else the credential relmq.serve-password, else no password" },
+	    .help = "File whose first line is the password of the page (HTTP Basic, any user name); empty: the "
+	            "variable RELMQ_SERVE_PASSWORD, else the credential relmq.serve-password, else only /metrics "
+	            "and /health answer" },
 	{ "password", SECRET(serve_settings, password) },
 	{ "secret_file", FILE_AT(serve_settings, secret_file), .fallback = "",
-	    .help = "File whose first line is the secret with which other services may read status, traces and the "
-	            "state of ids; empty: the variable RELMQ_SERVE_SECRET, else the credential relmq.serve-secret, "
-	            "else they are refused" },
+	    .help = "File whose first line is the secret with which Prometheus may read metrics, and other services "
+	            "status, traces and the state of ids; empty: the variable RELMQ_SERVE_SECRET, else the "
+	            "credential relmq.serve-secret, else they are refused" },
 	{ "secret", SECRET(serve_settings, secret) },
 	{ "actions", BOOL(serve_settings, actions), .fallback = "false",
 	    .help = "Let users of the web page see payloads, and replay, drop, retry or skip messages. "

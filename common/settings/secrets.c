@@ -87,7 +87,7 @@ const char *relmq__config_credentials(void)
 }
 
 /* A missing or empty credential is no error: a systemd unit makes one optional by an empty fallback. But a secret on
- * the second line is refused, or relmq serve would run without a password. */
+ * the second line is refused, or it would silently stay unused. */
 static relmq_code read_credential(const char *path, relmq__buf *text, relmq__error *err)
 {
 	relmq_code rc = first_line(path, text, err);
@@ -374,7 +374,6 @@ void relmq__settings_tell_empty_secrets(const relmq__settings *s)
 	    s->mysql.password, s->mysql.password_file, &mysql, RELMQ_LOG_WARN, "the database gets no password");
 	tell_if_empty(
 	    s->rabbitmq.password, s->rabbitmq.password_file, &rabbitmq, RELMQ_LOG_WARN, "the broker gets no password");
-	tell_if_empty(
-	    s->serve.password, s->serve.password_file, &serve, RELMQ_LOG_INFO, "the page asks for no password");
+	tell_if_empty(s->serve.password, s->serve.password_file, &serve, RELMQ_LOG_INFO, "the page stays closed");
 	tell_if_empty(s->alerts.url, s->alerts.url_file, &alerts, RELMQ_LOG_INFO, "no alerts go to an address");
 }

@@ -7,10 +7,9 @@ import re
 import secrets
 import sys
 import time
-import urllib.request
 
 from examples.lines.line import Line
-from examples.stage import PATIENCE_S, Stage, perform
+from examples.stage import Stage, perform
 
 
 def open_lines(stage: Stage) -> tuple[Line, Line]:
@@ -66,9 +65,9 @@ def without_second_database(payment: Line) -> None:
 def await_audit(line: Line, queue: str, up_to: float | None = None) -> str:
     """Waits until the audit has begun for another line's queue, or has passed the time `up_to`."""
     def verdict() -> str:
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        with contextlib.suppress(OSError), opener.open(line.page("shared"), timeout=PATIENCE_S) as answer:
-            found = re.search(f"Sent to {queue}: all accounted for up to ..:(..):(..)[^<;]*", answer.read().decode())
+        with contextlib.suppress(OSError):
+            page = line.stage.read_page(line.page("shared"))
+            found = re.search(f"Sent to {queue}: all accounted for up to ..:(..):(..)[^<;]*", page)
             if found and (up_to is None or (int(found[1]) * 60 + int(found[2]) - up_to) % 3600 < 1800):
                 return found[0]
         return ""

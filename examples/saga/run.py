@@ -9,11 +9,10 @@ import signal
 import socket
 import sqlite3
 import sys
-import urllib.request
 from pathlib import Path
 
 from examples.saga.timeline import Timeline
-from examples.stage import BUILD, PATIENCE_S, Failed, Service, Stage, perform
+from examples.stage import BUILD, Failed, Service, Stage, perform
 
 HERE = Path(__file__).resolve().parent
 PRICE = 40
@@ -122,16 +121,15 @@ def seen_from_one_service(shop: Shop) -> None:
     shop.stage.scene("4. The order service asks the two other databases")
     shop.stage.wait_for("the trace", lambda: "at notification was done" in shop.order.tool("relmq", "trace", "order-1"))
     shop.order.show("relmq", "trace", "order-1")
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
-    def page() -> str:
-        with opener.open(shop.pages["order"], timeout=PATIENCE_S) as answer:
-            return str(answer.read().decode())
+    def verdicts() -> list[str]:
+        return re.findall("Sent to stock.reserve: all accounted[^<;]*", shop.stage.read_page(shop.pages["order"]))
 
-    lines = shop.stage.wait_for("the audit", lambda: re.findall("Sent to stock.reserve: all accounted[^<;]*", page()))
+    lines = shop.stage.wait_for("the audit", verdicts)
     shop.stage.say("(the audit)", lines[0])
     if sys.stdin.isatty():
-        input(f"\nThe page {shop.pages['order']} draws who sends to whom. Press Enter to end. ")
+        input(f"\nThe page {shop.pages['order']} draws who sends to whom.\n"
+              f"Log in with any user name and the password {shop.stage.page_password}. Press Enter to end. ")
 
 
 def three_orders(stage: Stage) -> None:

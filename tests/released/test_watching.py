@@ -40,6 +40,13 @@ class Watching(OldAndNew):
         answer = self.get(path)
         return answer.status, answer.getheader("Content-Type"), answer.text
 
+    def health(self, serve):
+        """Without the members that may quote a payload, which have an upgrade step."""
+        def bare(members):
+            return {name: value for name, value in members.items() if name not in ("sentence", "command", "reason")}
+
+        return [json.loads(self.ask(serve, "/health")[2], object_hook=bare)]
+
     def series(self, serve):
         """The type of each metric, and each series with its labels."""
         text = self.ask(serve, "/metrics")[2].replace(self.today, ENV["RELEASED_VERSION"])
@@ -66,7 +73,7 @@ class Routes(Watching):
         self.until(lambda: self.series(old) - self.series(new), GONE)
         for path in PATHS:
             self.expect_alike(lambda serve: [{path: list(self.ask(serve, path)[:2])}], (old, new))
-        self.expect_alike(lambda serve: documents(self.ask(serve, "/health")[2]), (old, new), "since|sentence")
+        self.expect_alike(self.health, (old, new), "since")
 
 
 class PagerDuty(BaseHTTPRequestHandler):

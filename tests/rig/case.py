@@ -124,7 +124,10 @@ class Case(Web, unittest.TestCase):
 
     def start(self, *command, **options):
         """Returns the Process. It is killed after the test, if it still runs."""
+        has_page = {"serve", "run"} & set(" ".join(map(str, command)).split())
         command, options = self._invocation(*command, **options)
+        if has_page and self.page_password:
+            options["env"] = {"RELMQ_SERVE_PASSWORD": self.page_password} | options["env"]
         process = self.enterContext(Process(command, self.folder / f"{secrets.token_hex(4)}.log", **options))
         self._processes.append(process)
         return process

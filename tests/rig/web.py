@@ -1,5 +1,6 @@
 """The part of Case that speaks HTTP: it asks `relmq serve`, and plays the services that relmq calls."""
 
+import base64
 import contextlib
 import http.client
 import http.server
@@ -10,6 +11,9 @@ from .paths import SOON_S
 
 
 class Web:
+    # start() gives it to `relmq serve` and `relmq run`, and get() sends it. A serve.password_file goes before it.
+    page_password = "page-of-the-rig"
+
     def serve(self, fail=None, **keys):
         """Starts `relmq serve` with these keys of the section serve. get() and metrics() then ask this process."""
         self.configure(serve=keys)
@@ -27,7 +31,11 @@ class Web:
         return process
 
     def get(self, path, method="GET", body=None, source="127.0.0.1", **headers):
-        """Returns the http.client.HTTPResponse, with its body in `text`."""
+        """Returns the http.client.HTTPResponse, with its body in `text`. A header that is None is not sent."""
+        if self.page_password and not self.config.get("serve", {}).get("password_file"):
+            headers.setdefault("Authorization", "Basic " + base64.b64encode(f":{self.page_password}".encode()).decode())
+        headers = {name: value for name, value in headers.items() if value is not None}
+
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.port, SOON_S, (source, 0))) as server:
             server.request(method, path, body, headers)
             answer = server.getresponse()

@@ -47,7 +47,7 @@ static void join(address a, char where[RELMQ__ADDRESS_SIZE])
 	(void) snprintf(where, RELMQ__ADDRESS_SIZE, strchr(a.host, ':') != NULL ? "[%s]:%s" : "%s:%s", a.host, a.port);
 }
 
-static bool has_password(const relmq__serve_settings *s)
+bool relmq__access_has_password(const relmq__serve_settings *s)
 {
 	return s->password != NULL && s->password[0] != '\0';
 }
@@ -57,14 +57,19 @@ static bool is_loopback(address a)
 	return strncmp(a.host, "127.", 4) == 0 || strcmp(a.host, "::1") == 0;
 }
 
+bool relmq__access_is_loopback(int fd)
+{
+	return is_loopback(own_address(fd));
+}
+
 /* Refuses actions, and an address beyond loopback, without a password. `at` is NULL for a name that was not
  * resolved. */
 static relmq_code check_address(const relmq__serve_settings *s, const struct addrinfo *at, relmq__error *err)
 {
-	if (s->actions && !has_password(s))
+	if (s->actions && !relmq__access_has_password(s))
 		return relmq__fail(err, RELMQ_ECONFIG, 0,
 		    "serve.actions needs a password, on loopback too: set serve.password_file or RELMQ_SERVE_PASSWORD");
-	if (at == NULL || is_loopback(as_text(at->ai_addr, at->ai_addrlen)) || has_password(s))
+	if (at == NULL || is_loopback(as_text(at->ai_addr, at->ai_addrlen)) || relmq__access_has_password(s))
 		return RELMQ_OK;
 	return relmq__fail(err, RELMQ_ECONFIG, 0,
 	    "serve.host %s is beyond loopback: set serve.password_file or RELMQ_SERVE_PASSWORD", s->host);
@@ -136,18 +141,28 @@ static bool name_of(const char *text, char name[RELMQ__HOST_SIZE])
 	return text != NULL && relmq__host_parse(text, name, &port) == NULL;
 }
 
+bool relmq__access_host_is_local(int fd, const char *header)
+{
+	char name[RELMQ__HOST_SIZE];
+	if (!name_of(header, name))
+		return false;
+
+	address own = own_address(fd);
+	const char *const local[] = { "localhost", "127.0.0.1", "::1", own.host };
+	for (size_t i = 0; i < sizeof(local) / sizeof(local[0]); i++)
+		if (strcasecmp(name, local[i]) == 0)
+			return true;
+	return false;
+}
+
 bool relmq__access_host(const relmq__serve_settings *s, int fd, const char *header)
 {
 	char name[RELMQ__HOST_SIZE];
 	char allowed[RELMQ__HOST_SIZE];
 	if (!name_of(header, name))
 		return false;
-
-	address own = own_address(fd);
-	const char *const always[] = { "localhost", "127.0.0.1", "::1", own.host, s->host };
-	for (size_t i = 0; i < sizeof(always) / sizeof(always[0]); i++)
-		if (strcasecmp(name, always[i]) == 0)
-			return true;
+	if (relmq__access_host_is_local(fd, header) || strcasecmp(name, s->host) == 0)
+		return true;
 
 	for (size_t i = 0; i < s->name_count; i++)
 		if (name_of(s->names[i], allowed) && strcasecmp(name, allowed) == 0)
@@ -167,15 +182,18 @@ static bool matches_taken(relmq__part sent, char *secret)
 	return right;
 }
 
+const char *relmq__access_login(const char *header, const char *scheme)
+{
+	size_t len = strlen(scheme);
+	return header != NULL && strncasecmp(header, scheme, len) == 0 ? header + len : NULL;
+}
+
 bool relmq__access_password(const relmq__serve_settings *s, const char *header, char user[RELMQ__USER_SIZE])
 {
-	static const char scheme[] = "Basic ";
-	if (!has_password(s))
-		return true;
-	if (header == NULL || strncasecmp(header, scheme, strlen(scheme)) != 0)
+	const char *encoded = relmq__access_login(header, "Basic ");
+	if (!relmq__access_has_password(s) || encoded == NULL)
 		return false;
 
-	const char *encoded = header + strlen(scheme);
 	relmq__buf login = { 0 };
 	const char *colon = NULL;
 	if (relmq__base64_read(&login, encoded, strlen(encoded)) && login.len > 0)
@@ -195,12 +213,11 @@ bool relmq__access_password(const relmq__serve_settings *s, const char *header, 
 
 bool relmq__access_secret(const relmq__serve_settings *s, const char *header)
 {
-	static const char scheme[] = "Bearer ";
-	const size_t skip = strlen(scheme);
-	if (s->secret[0] == '\0' || header == NULL || strncasecmp(header, scheme, skip) != 0)
+	const char *sent = relmq__access_login(header, "Bearer ");
+	if (s->secret[0] == '\0' || sent == NULL)
 		return false;
 
-	return matches_taken((relmq__part){ header + skip, strlen(header + skip) }, relmq__serve_secret_now(s));
+	return matches_taken((relmq__part){ sent, strlen(sent) }, relmq__serve_secret_now(s));
 }
 
 /* Browsers send Sec-Fetch-Site only over TLS and to loopback. Unlike in the Host header, the port counts here, because
@@ -221,27 +238,41 @@ bool relmq__access_origin(const relmq__serve_settings *s, const char *site, cons
 	return host != NULL && strcasecmp(name, host) == 0;
 }
 
+/* False: `text` is no address. Some proxies write an address with its port, which each connection changes. */
+static bool write_source(const char *text, char source[RELMQ__SOURCE_SIZE])
+{
+	char host[RELMQ__HOST_SIZE];
+	struct in_addr four;
+	struct in6_addr six;
+	if (inet_pton(AF_INET6, text, &six) != 1 && name_of(text, host))
+		text = host;
+
+	if (inet_pton(AF_INET, text, &four) == 1)
+		return inet_ntop(AF_INET, &four, source, RELMQ__SOURCE_SIZE) != NULL;
+	if (inet_pton(AF_INET6, text, &six) != 1)
+		return false;
+
+	if (!IN6_IS_ADDR_V4MAPPED(&six) && !IN6_IS_ADDR_LOOPBACK(&six))
+		memset(&six.s6_addr[8], 0, 8);
+	return inet_ntop(AF_INET6, &six, source, RELMQ__SOURCE_SIZE) != NULL;
+}
+
 void relmq__access_source(int fd, const char *forwarded_for, char source[RELMQ__SOURCE_SIZE])
 {
 	struct sockaddr_storage peer = { 0 };
 	socklen_t len = sizeof(peer);
 	(void) getpeername(fd, (struct sockaddr *) &peer, &len);
-
 	const address a = as_text(&peer, len);
-	const char *client = a.host;
+
 	if (forwarded_for != NULL && is_loopback(a)) {
 		const char *comma = strrchr(forwarded_for, ','); /* the client may have forged earlier entries */
-		client = comma != NULL ? comma + 1 : forwarded_for;
-		client += strspn(client, " ");
+		const char *client = comma != NULL ? comma + 1 : forwarded_for;
+		if (write_source(client + strspn(client, " "), source))
+			return;
 	}
 
-	struct in6_addr net;
-	if (inet_pton(AF_INET6, client, &net) == 1 && !IN6_IS_ADDR_V4MAPPED(&net) && !IN6_IS_ADDR_LOOPBACK(&net)) {
-		memset(&net.s6_addr[8], 0, 8);
-		(void) inet_ntop(AF_INET6, &net, source, RELMQ__SOURCE_SIZE);
-	} else {
-		(void) snprintf(source, RELMQ__SOURCE_SIZE, "%s", client);
-	}
+	if (!write_source(a.host, source))
+		(void) snprintf(source, RELMQ__SOURCE_SIZE, "%s", a.host);
 }
 
 /* The signature includes the passwords of the database and the broker, so a leaked token is of no use for guessing the

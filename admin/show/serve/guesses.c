@@ -5,9 +5,14 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/log.h"
-
 enum { COST_MS = 5000, FREE_TRIES = 10, KEPT_MS = 24 * 3600 * 1000 };
+
+void relmq__guesses_init(relmq__guesses *all, const char *noun)
+{
+	all->noun = noun;
+	(void) pthread_mutex_init(&all->lock, NULL);
+	relmq__repeats_init(&all->log, RELMQ_LOG_WARN, "serve");
+}
 
 /* Finds the source's slot, or gives it a free one. When none is free, all further sources share one slot: a client with
  * many addresses gains no more tries, and evicts nobody. */
@@ -27,27 +32,37 @@ static relmq__guesser *slot_of(relmq__guesses *all, const char *source, int64_t 
 	return unused;
 }
 
-bool relmq__guesses_admit(relmq__guesses *all, const char *source, bool right, int64_t now_ms)
+/* To repeat a wrong password is no new guess. So a client that polls with an outdated one uses up no tries, and does not
+ * lock out the other clients at its address. */
+static void count_wrong(relmq__guesser *g, uint64_t digest)
+{
+	for (size_t i = 0; digest != 0 && i < RELMQ__KNOWN_GUESSES; i++)
+		if (g->wrong[i] == digest)
+			return;
+
+	memmove(g->wrong + 1, g->wrong, sizeof(g->wrong) - sizeof(g->wrong[0]));
+	g->wrong[0] = digest;
+	g->forgotten_at_ms += COST_MS;
+}
+
+bool relmq__guesses_admit(relmq__guesses *all, const relmq__guess *guess, int64_t now_ms)
 {
 	(void) pthread_mutex_lock(&all->lock);
-	relmq__guesser *g = slot_of(all, source, now_ms);
-	if (g->forgotten_at_ms <= now_ms) {
+	relmq__guesser *g = slot_of(all, guess->source, now_ms);
+	if (g->forgotten_at_ms < now_ms)
 		g->forgotten_at_ms = now_ms;
-		g->logged = false;
-	}
 
 	bool admitted = g->forgotten_at_ms - now_ms <= (FREE_TRIES - 1) * COST_MS;
-	bool news = !admitted && !g->logged;
-	g->logged = g->logged || news;
-	if (admitted && right)
+	if (admitted && guess->right)
 		g->kept_ms = now_ms + KEPT_MS;
 	else if (admitted)
-		g->forgotten_at_ms += COST_MS;
-
+		count_wrong(g, guess->digest);
 	(void) pthread_mutex_unlock(&all->lock);
 
-	if (news)
-		LOG_WARN("serve", "%s sends wrong %s, and now gets one try in %d s", source,
-		    all->of_secrets ? "secrets" : "passwords", COST_MS / 1000);
+	if (!admitted)
+		relmq__repeats_log(&all->log, "%s has sent too many wrong %ss, and gets one try in %d s", guess->source,
+		    all->noun, COST_MS / 1000);
+	else if (!guess->right)
+		relmq__repeats_log(&all->log, "%s has sent a wrong %s", guess->source, all->noun);
 	return admitted;
 }

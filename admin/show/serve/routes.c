@@ -14,7 +14,6 @@
 #include "admin/trace/timeline/trace.h"
 #include "base/error.h"
 #include "base/failpoint.h"
-#include "json/write.h"
 
 enum {
 	FRESH_WAIT_MS = 3000,
@@ -35,31 +34,12 @@ static void answer_metrics(relmq__web_routes *routes, const relmq__view *view, r
 	relmq__metrics_render(view, &r->body);
 }
 
-static void add_paused_queues(const relmq__snapshot *s, relmq__buf *out)
-{
-	relmq__json_array(out, "paused_by_hand");
-	for (const relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++)
-		if (relmq__seen_pause(q) != NULL)
-			relmq__json_string(out, NULL, q->name);
-	relmq__json_end_array(out);
-}
-
 static void answer_health(relmq__web_routes *routes, const relmq__view *view, relmq__web_request *r)
 {
-	static const char *const json[] = { [RELMQ__NOT_KNOWN] = "null", [RELMQ__NO] = "false", [RELMQ__YES] = "true" };
 	(void) routes;
-	relmq__rule_answer standstill = relmq__figures_standstill(view);
-
 	r->type = "application/json";
-	r->status = standstill == RELMQ__YES ? MHD_HTTP_SERVICE_UNAVAILABLE : MHD_HTTP_OK;
-
-	relmq__json_object(&r->body, NULL);
-	relmq__json_raw(&r->body, "stands_still", json[standstill]);
-	relmq__findings_json(view->findings, &r->body);
-	relmq__failing_json(view->snapshot, view->findings, &r->body);
-	add_paused_queues(view->snapshot, &r->body);
-	relmq__json_end_object(&r->body);
-	relmq__buf_adds(&r->body, "\n");
+	r->status = relmq__figures_standstill(view) == RELMQ__YES ? MHD_HTTP_SERVICE_UNAVAILABLE : MHD_HTTP_OK;
+	relmq__health_render(view, &r->body);
 }
 
 /* Answers from a fresh inspection. If a silent server makes that slow, the previous inspection answers, which already

@@ -32,6 +32,8 @@ unsigned relmq__web_routes_status(relmq_code code);
 typedef relmq_code relmq__web_route(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq__error *err);
 /* metrics.c: a view in the text format of Prometheus. A value that is not known has no sample. */
 void relmq__metrics_render(const relmq__view *view, relmq__buf *out);
+/* health.c: a view as the JSON of /health. */
+void relmq__health_render(const relmq__view *view, relmq__buf *out);
 /* browsing.c */
 relmq__web_route relmq__route_parked, relmq__route_waiting, relmq__route_message, relmq__route_outbox,
     relmq__route_sagas;

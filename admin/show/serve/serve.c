@@ -194,6 +194,8 @@ static int run_until_stop(relmq__inspector *inspector, relmq__alerts *alerts, re
 
 	(void) pthread_sigmask(SIG_UNBLOCK, signals, NULL);
 	LOG_INFO("serve", "listening on http://%s/", web->where);
+	if (!relmq__access_has_password(&web->settings->serve))
+		LOG_INFO("serve", "only /metrics and /health answer: to open the page, set serve.password_file");
 
 	relmq__loop_begin("serve");
 	while (!stopping) {

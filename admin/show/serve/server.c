@@ -68,22 +68,38 @@ static bool refuse(visit *v, unsigned status, const char *line)
 	return false;
 }
 
-/* May this client try a password now? A browser that has once sent the right password gets a cookie, and is not
- * throttled for another client at the same address. The cookie does not replace the password. Cookies ignore ports, so
- * each installation gives the cookie its own name. */
-static bool may_try(visit *v, bool right)
+static relmq__guess guess_of(const visit *v, const char *sent, bool right)
+{
+	relmq__guess guess = { .right = right };
+	relmq__access_source(socket_of(v->connection), header(v, "X-Forwarded-For"), guess.source);
+
+	if (!right) {
+		relmq__token signature = relmq__access_sign(v->web->settings, sent, "guess");
+		signature.text[2 * sizeof(guess.digest)] = '\0';
+		guess.digest = strtoull(signature.text, NULL, 16);
+	}
+	return guess;
+}
+
+/* May this client try a password now? A browser that has once sent the right password gets a cookie. Its tries are then
+ * counted apart, so another client at the same address cannot use them up. The cookie does not replace the password.
+ * Cookies ignore ports, so each installation gives the cookie its own name. */
+static bool may_try(visit *v, const char *sent, bool right)
 {
 	const relmq__settings *s = v->web->settings;
+	relmq__guess guess = guess_of(v, sent, right);
 	char name[16];
-	char source[RELMQ__SOURCE_SIZE];
 
 	(void) snprintf(name, sizeof(name), "relmq-%.8s", relmq__access_sign(s, "", "name").text);
-	if (relmq__access_signed(s, "", "cookie", MHD_lookup_connection_value(v->connection, MHD_COOKIE_KIND, name)))
-		return true;
+	const char *cookie = MHD_lookup_connection_value(v->connection, MHD_COOKIE_KIND, name);
+	bool has_cookie = relmq__access_signed(s, "", "cookie", cookie);
+	if (has_cookie) {
+		size_t len = strlen(guess.source);
+		(void) snprintf(guess.source + len, sizeof(guess.source) - len, " (with a cookie)");
+	}
 
-	relmq__access_source(socket_of(v->connection), header(v, "X-Forwarded-For"), source);
-	bool admitted = relmq__guesses_admit(&v->web->guesses, source, right, relmq__now_ms());
-	if (admitted && right)
+	bool admitted = relmq__guesses_admit(&v->web->guesses, &guess, relmq__now_ms());
+	if (admitted && right && !has_cookie)
 		(void) snprintf(v->cookie, sizeof(v->cookie), "%s=%s; Max-Age=31536000; HttpOnly; SameSite=Lax", name,
 		    relmq__access_sign(s, "", "cookie").text);
 	return admitted;
@@ -95,12 +111,14 @@ static bool logs_in(visit *v)
 	const char *login = header(v, "Authorization");
 	char *user = v->request.user;
 
-	bool right = relmq__access_password(s, login, user);
-	bool admitted = true;
-	if (s->actions && login != NULL)
-		admitted = may_try(v, right);
+	if (!relmq__access_has_password(s))
+		return refuse(v, MHD_HTTP_FORBIDDEN,
+		    "relmq has no password, so it answers only /metrics and /health: write a password into a file, name"
+		    " that file in serve.password_file, and restart relmq");
 
-	if (!admitted)
+	bool right = relmq__access_password(s, login, user);
+	const char *sent = relmq__access_login(login, "Basic ");
+	if (sent != NULL && !may_try(v, sent, right))
 		return refuse(v, MHD_HTTP_TOO_MANY_REQUESTS, "too many wrong passwords from your address: wait 5 s");
 	if (!right)
 		return refuse(v, MHD_HTTP_UNAUTHORIZED, "log in with any user name and the password of relmq serve");
@@ -115,22 +133,39 @@ static bool logs_in(visit *v)
 }
 
 /* A wrong secret gets 403, because 401 asks for the page's password. */
-static bool is_service(visit *v, const char *method)
+static bool knows_secret(visit *v)
 {
 	const relmq__serve_settings *s = &v->web->settings->serve;
-	char source[RELMQ__SOURCE_SIZE];
-	bool right = relmq__access_secret(s, header(v, "Authorization"));
-	relmq__access_source(socket_of(v->connection), header(v, "X-Forwarded-For"), source);
-
+	const char *login = header(v, "Authorization");
 	if (s->secret[0] == '\0')
 		return refuse(v, MHD_HTTP_FORBIDDEN, "this relmq serve answers no services: set its serve.secret_file");
-	if (!relmq__guesses_admit(&v->web->secret_guesses, source, right, relmq__now_ms()))
-		return refuse(v, MHD_HTTP_TOO_MANY_REQUESTS, "too many wrong secrets from your address: wait 5 s");
+
+	bool right = relmq__access_secret(s, login);
+	const char *sent = relmq__access_login(login, "Bearer ");
+	if (sent != NULL) {
+		const relmq__guess guess = guess_of(v, sent, right);
+		if (!relmq__guesses_admit(&v->web->secret_guesses, &guess, relmq__now_ms()))
+			return refuse(
+			    v, MHD_HTTP_TOO_MANY_REQUESTS, "too many wrong secrets from your address: wait 5 s");
+	}
+
 	if (!right)
 		return refuse(v, MHD_HTTP_FORBIDDEN, "wrong secret: send the one of this service's serve.secret_file");
+	return true;
+}
 
-	v->request.of_service = true;
-	return v->request.post || strcmp(method, "GET") == 0 || refuse(v, MHD_HTTP_BAD_REQUEST, "use GET or POST");
+/* Metrics and the health check show no message. So the programs of this machine read them without a password, and what
+ * they send as one is not looked at. The client of a proxy on loopback is no such program. */
+static bool may_monitor(visit *v)
+{
+	const relmq__serve_settings *s = &v->web->settings->serve;
+	bool is_local = v->web->on_loopback && header(v, "X-Forwarded-For") == NULL &&
+	    relmq__access_host_is_local(socket_of(v->connection), header(v, "Host"));
+	if (is_local || !relmq__access_has_password(s))
+		return true;
+
+	bool sends_secret = s->secret[0] != '\0' && relmq__access_login(header(v, "Authorization"), "Bearer ") != NULL;
+	return sends_secret ? knows_secret(v) : logs_in(v);
 }
 
 static bool may_post(visit *v)
@@ -163,14 +198,24 @@ static bool is_accepted(visit *v, const char *method)
 	if (!relmq__access_host(s, socket_of(v->connection), header(v, "Host")))
 		return refuse(v, MHD_HTTP_FORBIDDEN, "unknown host name: add the name to serve.names");
 
-	if (strncmp(v->request.path, RELMQ__SERVICE_ROUTES, strlen(RELMQ__SERVICE_ROUTES)) == 0)
-		return is_service(v, method);
+	const char *path = v->request.path;
+	if (strncmp(path, RELMQ__SERVICE_ROUTES, strlen(RELMQ__SERVICE_ROUTES)) == 0) {
+		if (!knows_secret(v))
+			return false;
+		v->request.of_service = true;
+		return v->request.post || strcmp(method, "GET") == 0 ||
+		    refuse(v, MHD_HTTP_BAD_REQUEST, "use GET or POST");
+	}
+
+	bool reads = strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0;
+	if (reads && (strcmp(path, "/metrics") == 0 || strcmp(path, "/health") == 0))
+		return may_monitor(v);
 
 	if (!logs_in(v))
 		return false;
 	if (v->request.post && s->actions)
 		return may_post(v);
-	return strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0 ||
+	return reads ||
 	    refuse(
 	        v, MHD_HTTP_METHOD_NOT_ALLOWED, s->actions ? "use GET or POST" : "relmq serve is read-only: use GET");
 }
@@ -319,10 +364,10 @@ relmq_code relmq__web_start(relmq__web *web, relmq__error *err)
 	if (code != RELMQ_OK)
 		return code;
 
+	web->on_loopback = relmq__access_is_loopback(fd);
 	(void) pthread_mutex_init(&web->clients.lock, NULL);
-	(void) pthread_mutex_init(&web->guesses.lock, NULL);
-	(void) pthread_mutex_init(&web->secret_guesses.lock, NULL);
-	web->secret_guesses.of_secrets = true;
+	relmq__guesses_init(&web->guesses, "password");
+	relmq__guesses_init(&web->secret_guesses, "secret");
 
 	web->daemon = MHD_start_daemon(MHD_USE_THREAD_PER_CONNECTION | MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_ITC, 0,
 	    NULL, NULL, on_request, web, MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT,
@@ -338,11 +383,17 @@ relmq_code relmq__web_start(relmq__web *web, relmq__error *err)
 void relmq__web_tick(relmq__web *web)
 {
 	relmq__clients_expire(&web->clients, web->settings->serve.timeout_ms);
+	relmq__repeats_tick(&web->guesses.log);
+	relmq__repeats_tick(&web->secret_guesses.log);
 }
 
 void relmq__web_stop(relmq__web *web)
 {
-	if (web->daemon != NULL)
-		MHD_stop_daemon(web->daemon);
+	if (web->daemon == NULL)
+		return;
+
+	MHD_stop_daemon(web->daemon);
 	web->daemon = NULL;
+	relmq__repeats_end(&web->guesses.log);
+	relmq__repeats_end(&web->secret_guesses.log);
 }

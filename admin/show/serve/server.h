@@ -18,7 +18,7 @@ typedef struct relmq__web_request {
 	const char *type;
 	relmq__buf body;
 	char location[64]; /* where a status 303 redirects to */
-	bool of_service;   /* the path is below RELMQ__SERVICE_ROUTES, where only the secret of services is accepted */
+	bool of_service;   /* the path is below RELMQ__SERVICE_ROUTES, where only the secret is accepted */
 	bool live;         /* the page may run live.js, which fetches the page again */
 	bool refresh;      /* the browser shall ask again in two seconds */
 } relmq__web_request;
@@ -30,13 +30,14 @@ typedef struct relmq__web {
 	void *arg;
 
 	char where[RELMQ__ADDRESS_SIZE];
+	bool on_loopback;
 	relmq__clients clients;
 	relmq__guesses guesses, secret_guesses; /* apart, so that a service's mistake locks no person out */
 	struct MHD_Daemon *daemon;
 } relmq__web;
 
 [[nodiscard]] relmq_code relmq__web_start(relmq__web *web, relmq__error *err);
-/** Drops slow clients. Call several times a second. */
+/** Drops slow clients, and logs how many logins were refused. Call several times a second. */
 void relmq__web_tick(relmq__web *web);
 /** Closes all connections, and waits for the calls of `route` that still run. */
 void relmq__web_stop(relmq__web *web);

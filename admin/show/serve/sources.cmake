@@ -4,6 +4,7 @@ list(APPEND relmq_admin_sources
     admin/show/serve/browsing.c
     admin/show/serve/clients.c
     admin/show/serve/guesses.c
+    admin/show/serve/health.c
     admin/show/serve/inspector.c
     admin/show/serve/jobs.c
     admin/show/serve/metrics.c

@@ -56,7 +56,7 @@ class Pace(Lists):
         self.until(lambda: self.sql(rows).split() == before)
         health = json.loads(self.get("/health").text)
         self.assertEqual(health["paused_by_hand"], ["orders"])
-        self.assertEqual([each["sentence"] for each in health["problems"] if each["subject"] == "orders"
+        self.assertEqual([each["name"] for each in health["problems"] if each["subject"] == "orders"
                           and each["name"] != "retrying"], [])
         self.assertEqual(self.metrics()['queue_paused_by_hand{queue="orders"}'], 1)
         self.assertIn("relmq queue resume orders", self.get("/queue?name=orders").text)

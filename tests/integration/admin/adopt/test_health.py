@@ -1,5 +1,6 @@
 """/health answers 503 while an adopted table sends nothing, and 200 while it sends."""
 
+import html
 import json
 
 from tests.rig import ENV
@@ -22,9 +23,10 @@ class Health(Events):
             self.sql(f"DELETE FROM {self.name}.message_outbox WHERE status IN (0, 1, 2)")
             answer = self.get("/health")
             found = {each["name"]: each for each in json.loads(answer.text)["problems"]
-                     if each["name"].startswith("adoption-") and text in each["sentence"]}
+                     if each["name"].startswith("adoption-")}
             return (answer.status == status and list(found) == [problem] * bool(problem)
-                    and all(each["stands_still"] == (status == 503) for each in found.values()))
+                    and all(each["stands_still"] == (status == 503) for each in found.values())
+                    and text in html.unescape(self.get("/").text))
         self.until(matches)
 
     def test_triggers_that_are_gone(self):

@@ -20,6 +20,7 @@ class WithCredentials(Case):
 
 class Serve(WithCredentials):
     servers = ()
+    page_password = None
 
     def test_password_and_address(self):
         recipient = self.enterContext(socket.create_server(("127.0.0.1", 0)))
@@ -39,7 +40,7 @@ class Serve(WithCredentials):
         self.give("relmq.serve-password", "\n")
         self.give("relmq.alerts-url", "")
         self.serve()
-        self.assertEqual(self.get("/").status, 200)
+        self.assertIn("relmq has no password", self.get("/").text)
 
     def test_a_bad_one_is_refused_and_not_shown(self):
         for name, text in ("relmq.serve-password", "\nsesame"), ("relmq.alerts-url", "sesame"):

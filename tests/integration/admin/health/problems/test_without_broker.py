@@ -116,6 +116,7 @@ class WithoutBroker(Tools):
         self.sql("INSERT INTO message_parked (queue, msg_id, reason, properties, headers, payload)"
                  " VALUES ('orders', 'p', 'no', '{}', '{}', '')")
         self.serve()
+        del failing[0]["reason"]  # it may quote a payload
         self.assertEqual(json.loads(self.get("/health").text)["failing"], failing)
         self.assertIn(">1 problem, 1 queue is failing</h1>", page := self.get("/").text)
         self.assertEqual(page.count("class='card problem"), 2)

@@ -13,7 +13,8 @@ class System(Case):
         shutil.rmtree(BUILD / name, ignore_errors=True)
         (BUILD / name).mkdir()
         self.configure(serve={"cache": "0s"})
-        return Browser(BUILD / name, self)
+        self.browser = Browser(BUILD / name, self)
+        return self.browser
 
     def insert(self, statement, rows):
         with self.session() as session, session.cursor() as cursor:
@@ -23,6 +24,7 @@ class System(Case):
         return self.capture("bash", "-c", command, config=config, env={"PATH": f"{BUILD}:{ENV['PATH']}"}).stdout
 
     def page(self, config):
-        """Starts `relmq serve`, and returns the address of its page."""
+        """Starts `relmq serve`, logs the browser in, and returns the address of its page."""
         self.server = self.await_page(self.start("relmq", "serve", config=config))
+        self.browser.open(f"http://anna:{self.page_password}@127.0.0.1:{self.port}/style.css")
         return f"http://127.0.0.1:{self.port}/"

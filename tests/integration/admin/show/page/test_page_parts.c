@@ -163,19 +163,29 @@ Test(page_parts, a_command_in_backticks_becomes_code)
 	relmq__buf_free(&out);
 }
 
+/* Each wrong password differs from all before it. */
+static bool admits(relmq__guesses *all, const char *source, bool right, int64_t now_ms)
+{
+	static uint64_t count;
+	relmq__guess guess = { .right = right, .digest = ++count };
+	(void) snprintf(guess.source, sizeof(guess.source), "%s", source);
+	return relmq__guesses_admit(all, &guess, now_ms);
+}
+
 Test(page_parts, many_addresses_gain_few_tries_and_lock_out_nobody_who_is_known)
 {
-	static relmq__guesses all = { .lock = PTHREAD_MUTEX_INITIALIZER };
+	static relmq__guesses all;
 	int tries = 0;
-	cr_assert(relmq__guesses_admit(&all, "operator", true, 1));
+	relmq__guesses_init(&all, "password");
+	cr_assert(admits(&all, "operator", true, 1));
 	for (int i = 0; i < 20000; i++) {
 		char source[16];
 		(void) snprintf(source, sizeof(source), "%d", i % 1000);
-		tries += relmq__guesses_admit(&all, source, false, 2);
+		tries += admits(&all, source, false, 2);
 	}
 	cr_assert_eq(tries, 10 * RELMQ__GUESSERS_MAX);
-	cr_assert(relmq__guesses_admit(&all, "operator", true, 3));
-	cr_assert(!relmq__guesses_admit(&all, "0", true, 5001), "a right guess looks like a wrong one");
-	cr_assert(relmq__guesses_admit(&all, "0", false, 5002));
-	cr_assert(!relmq__guesses_admit(&all, "0", false, 5003));
+	cr_assert(admits(&all, "operator", true, 3));
+	cr_assert(!admits(&all, "0", true, 5001), "a right guess looks like a wrong one");
+	cr_assert(admits(&all, "0", false, 5002));
+	cr_assert(!admits(&all, "0", false, 5003));
 }

@@ -1,6 +1,7 @@
-"""The guards of the page's actions, with plain HTTP."""
+"""The guards of the page and its actions, with plain HTTP."""
 
 import html
+import itertools
 import re
 import socket
 import urllib.parse
@@ -8,11 +9,13 @@ from concurrent.futures import ThreadPoolExecutor
 
 from tests.rig import SOON_S, Case, quick
 
-from .test_http import login
+from .test_http import MONITORED, PATHS, login
 
 PAGES = "/parked", "/message?id=a", "/outbox", "/sagas", "/preview?do=retry&all=1", "/actions", "/action?id=1"
 FORM = {"Content-Type": "application/x-www-form-urlencoded"}
 ANNA = login("anna:sesame")
+SECRET = "s3cret-of-services"
+THROUGH_PROXY = {"X-Forwarded-For": "192.0.2.1"}
 
 
 class WithActions(Case):
@@ -26,8 +29,7 @@ class WithActions(Case):
 
     def post(self, path, fields, **headers):
         headers = FORM | {"Authorization": ANNA, "Origin": f"http://127.0.0.1:{self.port}"} | headers
-        return self.get(path, "POST", urllib.parse.urlencode(fields, doseq=True),
-                        **{name: value for name, value in headers.items() if value is not None})
+        return self.get(path, "POST", urllib.parse.urlencode(fields, doseq=True), **headers)
 
 
 class Guards(WithActions):
@@ -41,8 +43,57 @@ class Guards(WithActions):
         self.serve(password_file="password")
         self.assertEqual({self.get(path, Authorization=ANNA).status for path in PAGES}, {404})
         self.assertEqual(self.post("/act", {}).status, 405)
-        self.assertEqual({self.get("/", Authorization=login("a:b")).status for _ in range(15)}, {401})
-        self.assertIsNone(self.get("/", Authorization=ANNA).getheader("Set-Cookie"))
+
+    @quick
+    def test_without_a_password_only_metrics_and_health_answer(self):
+        self.page_password = None
+        self.until_logged(self.serve(), "to open the page, set serve.password_file")
+        for headers in {}, {"Authorization": ANNA}, {"Authorization": login(":")}, THROUGH_PROXY:
+            for path in {*PATHS, *PAGES, "/waiting", "/metrics/", "/health/../"} - set(MONITORED):
+                answer = self.get(path, **headers)
+                self.assertEqual((answer.status, answer.getheader("Content-Type")[:10]), (403, "text/plain"), path)
+                self.assertRegex(answer.text, r"^relmq has no password.* serve\.password_file.*\n$")
+            self.assertEqual({path: self.get(path, **headers).status for path in MONITORED}, MONITORED)
+        self.assertEqual(self.get("/v1/status").status, 403)
+
+    def test_a_monitor_needs_no_password_that_can_change_anything(self):
+        (self.folder / "secret").write_text(SECRET)
+        self.act(secret_file="secret", names=["relmq.test"])
+        for path, status in MONITORED.items():
+            for sent in None, login("prometheus:outdated"):
+                self.assertEqual(self.get(path, Authorization=sent).status, status)
+            self.assertEqual(self.post(path, {}, Authorization=None).status, 401)
+            for proxy in THROUGH_PROXY, {"Host": "relmq.test"}:
+                self.assertEqual([self.get(path, Authorization=sent, **proxy).status
+                                  for sent in (None, "Bearer wrong", f"Bearer {SECRET}", ANNA)],
+                                 [401, 403, status, status])
+        for path in {*PATHS, *PAGES} - set(MONITORED):
+            self.assertEqual(self.get(path, Authorization=f"Bearer {SECRET}").status, 401, path)
+
+    def test_guesses_without_actions_are_throttled_in_few_lines_and_stop_no_monitor(self):
+        (self.folder / "secret").write_text(SECRET)
+        process = self.serve(secret_file="secret")
+        for proxy in {}, THROUGH_PROXY:
+            answers = [self.get("/", Authorization=login(f"a:guess-{n}"), **proxy).status for n in range(150)]
+            self.assertIn(answers.count(401), range(10, 30))
+            self.assertEqual(set(answers), {401, 429})
+        self.assertEqual(self.get("/metrics").status, 200)
+        self.assertEqual(self.get("/metrics", Authorization=f"Bearer {SECRET}", **THROUGH_PROXY).status, 200)
+        self.assertIn(429, [self.get("/metrics", Authorization=f"Bearer guess-{n}", **THROUGH_PROXY).status
+                            for n in range(30)])
+
+        self.stop(process)
+        log = process.log()
+        self.assertIn("127.0.0.1 has sent a wrong password", log)
+        self.assertIn("192.0.2.1 has sent a wrong secret", log)
+        self.assertLess(log.count("wrong"), 10)
+        self.assertEqual(sum(map(int, re.findall(r"(\d+) more in .* wrong password", log))), 299)
+        self.assertNotIn("guess-", log)
+
+    def test_a_client_with_an_outdated_password_locks_out_nobody(self):
+        self.serve()
+        self.assertEqual({self.get("/", Authorization=login(f"tab-{n % 3}:old")).status for n in range(60)}, {401})
+        self.assertEqual(self.get("/").status, 200)
 
     @quick
     def test_actions_need_a_password_on_loopback_too(self):
@@ -94,14 +145,18 @@ class Guards(WithActions):
 
         with ThreadPoolExecutor(10) as pool:
             self.assertIn(list(pool.map(tries, range(60))).count(401), range(10, 30))
-        self.until(lambda: tries("wrong") == tries("sesame") == tries("sesame", Cookie=cookie[:-1] + "x") == 429)
+        guesses = itertools.count(60)
+        self.until(lambda: tries(next(guesses)) == tries("sesame") == tries("sesame", Cookie=cookie[:-1] + "x") == 429)
         self.assertEqual(tries("sesame", Cookie=cookie), 200)
         self.assertEqual(tries("sesame", source="127.0.0.2"), 200)
-        self.assertIn("127.0.0.1 sends wrong passwords", process.log())
+        self.assertIn("127.0.0.1 has sent a wrong password", process.log())
+        self.assertIn(429, [tries(n, Cookie=cookie) for n in range(30)])
 
         # Behind a proxy, the last address counts, and of IPv6 its network.
         self.assertIn(429, [tries(n, **{"X-Forwarded-For": f"192.0.2.{n}, 2001:db8::{n}"}) for n in range(30)])
         self.assertEqual(tries("sesame", **{"X-Forwarded-For": "2001:db8:0:1::1"}), 200)
+        for forwarded in "192.0.2.200:{}", "no-address-{}":
+            self.assertIn(429, [tries(n, **{"X-Forwarded-For": forwarded.format(n + 1)}) for n in range(30)])
 
 
 class OnTheStack(WithActions):

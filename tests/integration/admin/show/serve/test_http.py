@@ -14,6 +14,7 @@ PATHS = {"/": 200, "/metrics": 200, "/health": 503, "/trace": 200, "/trace?id=x"
          "/live.js": 200, "/queue?name=orders": 200, "/queue?name=orders&range=%ff": 200, "/queue?name=x": 404,
          "/queue": 404,
          "/relmq.json": 404, "/../relmq.json": 404}
+MONITORED = {"/metrics": 200, "/health": 503}
 
 
 def login(text):
@@ -40,7 +41,7 @@ class Http(Case):
         self.serve()
         for count in range(1, 56):
             cookies = "; ".join(f"c{n}={'x' * 4000}" for n in range(count))
-            answer = self.get("/style.css", Cookie=cookies, Authorization="Bearer " + "x" * 8000)
+            answer = self.get("/style.css", Cookie=cookies, **{"X-Forwarded-Access-Token": "x" * 8000})
             self.assertEqual(answer.status, 200 if count <= 30 else 431, count)
 
     def test_every_path_answers_with_a_strict_policy(self):
@@ -56,6 +57,8 @@ class Http(Case):
             self.assertNotRegex(policy, r"unsafe|script|connect|http|\*")
         health = json.loads(self.get("/health").text)
         self.assertEqual([problem["name"] for problem in health["problems"]], ["database-down", "broker-down"])
+        self.assertEqual({name for each in health["problems"] + health["not_known"] for name in each},
+                         {"name", "subject", "since", "stands_still", "hidden_by"})
 
     def test_what_is_not_known_has_no_sample(self):
         # Without a handler and a binding, the file alone would show that nothing is due and no exchange differs.
@@ -83,11 +86,11 @@ class Http(Case):
             self.assertEqual({self.get(path, Host=name).status for path in PATHS}, {403}, name)
         self.assertIn(b" 403 ", self.connect(b"GET / HTTP/1.0\r\n\r\n").recv(100))
 
-    def test_the_password_guards_every_path(self):
+    def test_the_password_guards_every_page(self):
         (self.folder / "password").write_text("sésame:1\n", encoding="utf-8")
         process = self.serve(password_file="password")
         for path, status in PATHS.items():
-            self.assertEqual(self.get(path).status, 401)
+            self.assertEqual(self.get(path).status, MONITORED.get(path, 401))
             self.assertEqual(self.get(path, Authorization=login("anna:sésame:1")).status, status)
         for wrong in *map(login, ["a:sésame", "a:sésame:12", "a:sésame:1\0", "sésame:1", "a:", "a", ""]), "Basic !":
             answer = self.get("/", Authorization=wrong)

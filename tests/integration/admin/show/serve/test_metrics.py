@@ -68,6 +68,8 @@ class Metrics(Case):
         for path in "/queue?name=" + urllib.parse.quote(QUEUE), "/trace?id=bad":
             self.until(lambda: "is missing" in self.get(path).text)  # the reason
             self.assertNotIn("private-payload", self.get(path).text)
+        for path in "/metrics", "/health":
+            self.assertNotRegex(self.get(path).text, r"is missing|\bbad\b|good-|relmq parked")
         self.assertEqual(self.get("/trace?id=" + "a" * 256).status, 400)
         with ThreadPoolExecutor(8) as pool:
             self.assertEqual(set(pool.map(lambda _: self.get("/trace?id=good-1").status, range(8))), {200})

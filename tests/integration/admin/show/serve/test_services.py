@@ -3,6 +3,7 @@
 import contextlib
 import html
 import http.server
+import itertools
 import json
 import re
 import threading
@@ -342,7 +343,7 @@ class Faults(Pair):
 
 
 class Secret(Asking):
-    def test_the_secret_opens_three_routes_and_nothing_else(self):
+    def test_the_secret_opens_three_routes_and_no_page(self):
         self.send([1], body=PAYLOAD)
         self.consume_until("message_failure", 1)
         self.serve_actions()
@@ -359,7 +360,7 @@ class Secret(Asking):
         self.assertEqual(self.get("/v1/trace", **BEARER).status, 400)
         self.assertEqual(self.get("/v1/status", "DELETE", **BEARER).status, 400)
         self.assertEqual(self.get("/v1/status", **LOGIN).status, 403)
-        for path in "/", "/trace?id=m1", "/metrics", "/health", "/parked", "/message?id=m1":
+        for path in "/", "/trace?id=m1", "/parked", "/message?id=m1":
             self.assertEqual(self.get(path, **BEARER).status, 401)
         self.assertEqual(self.get("/act", "POST", "", **BEARER).status, 401)
         self.assertNotIn(SECRET, self.page("/") + self.relmq("--show-config"))
@@ -367,10 +368,11 @@ class Secret(Asking):
     @quick
     def test_wrong_secrets_are_throttled_and_lock_no_person_out(self):
         server = self.serve_actions()
-        self.until(lambda: self.get("/v1/status", Authorization="Bearer wrong").status == 429
+        guesses = itertools.count()
+        self.until(lambda: self.get("/v1/status", Authorization=f"Bearer {next(guesses)}").status == 429
                    and self.get("/v1/status", **BEARER).status == 429)
         self.assertEqual(self.get("/", **LOGIN).status, 200)
-        self.until_logged(server, "127.0.0.1 sends wrong secrets")
+        self.until_logged(server, "127.0.0.1 has sent a wrong secret")
 
     def test_mistakes_in_the_configuration_are_named(self):
         def refusal(**keys):
