@@ -16,6 +16,7 @@ STEPS = [
     packages.without_a_configuration_the_status_says_what_to_do,
     packages.the_manual_leads_to_shipments,
     packages.only_the_account_reads_the_configuration,
+    services.the_page_has_the_packages_password,
     services.a_reload_applies_a_good_file_and_refuses_a_bad_one,
     services.a_bad_configuration_fails_once,
     services.only_a_wanted_stop_is_final,

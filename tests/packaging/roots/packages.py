@@ -9,6 +9,7 @@ from .shop import MYSQL_PASSWORD, RABBITMQ_PASSWORD, Shop
 
 MOST_EXPOSURE = 20  # of 100, by systemd-analyze security
 PASSWORDS = {"mysql.password": MYSQL_PASSWORD + "\n", "rabbitmq.password": RABBITMQ_PASSWORD + "\n"}
+PAGE_PASSWORD = "/etc/credstore/relmq.serve-password"
 OWN_UNIT = f"[Service]\nUser=relmq\nExecStart=/usr/bin/%N --config {CONFIG}\nRestart=on-failure\n"
 
 
@@ -68,7 +69,9 @@ def only_the_account_reads_the_configuration(server):
 def a_new_package_restarts_only_what_runs(server):
     server.systemctl("stop", ["relmq-dlx-watch"])
     before = server.pids(["relmq-publisher", "relmq-consumer", "relmq-serve", INSTANCE])
+    password = server.sh(f"cat {PAGE_PASSWORD}")
     server.sh("dpkg --install /mnt/new/relmq_*.deb")
+    expect(server.sh(f"cat {PAGE_PASSWORD}"), password)
     for unit, pid in before.items():
         server.pid(unit, other_than=pid)
     expect(server.show("relmq-dlx-watch", "ActiveState"), "inactive")
@@ -87,7 +90,7 @@ def purge_deletes_the_configuration_and_no_data(server):
     checksum = f"CHECKSUM TABLE {', '.join(server.shop.sql('SHOW TABLES'))}"
     before = server.shop.sql(checksum, column=1)
     server.apt("purge relmq librelmq0 librelmq-dev")
-    assert not server.path("/etc/relmq").exists()
+    assert not server.path("/etc/relmq").exists() and not server.path(PAGE_PASSWORD).exists()
     expect(server.sh("find /etc/systemd -type l -name 'relmq*'; find /usr -name '*relmq*'"), "")
     expect(server.shop.sql(checksum, column=1), before)
 
@@ -121,6 +124,7 @@ def after_the_upgrade_each_waiting_message_takes_effect_once(server):
     old = server.sh("relmq --version")
     server.apt("install /mnt/new/relmq_*.deb")
     assert server.sh("relmq --version") != old
+    assert re.fullmatch("[0-9a-f]{32}", server.sh(f"cat {PAGE_PASSWORD}"))
     expect(json.loads(server.path(CONFIG).read_text()), server.config)
     assert "UPGRADING.md" in server.sh("! sudo -u relmq relmq setup")
     server.configure(defaults="0.7")

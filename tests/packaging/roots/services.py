@@ -1,4 +1,5 @@
 """The steps that operate the services of a configured server."""
+import base64
 import http.client
 import json
 import re
@@ -17,13 +18,20 @@ def signal_and_expect_restart(server, signal):
         server.pid(unit, other_than=pid)
 
 
-def health_status(server):
+def status_of(server, path, password=None):
     log = f"journalctl --output=cat _SYSTEMD_INVOCATION_ID={server.show('relmq-serve', 'InvocationID')}"
     port = wait_for("the page's port", lambda: re.search(r"http://127\.0\.0\.1:(\d+)", server.sh(log)))[1]
     connection = http.client.HTTPConnection("127.0.0.1", int(port), timeout=120)
-    connection.request("GET", "/health")
+    login = {"Authorization": "Basic " + base64.b64encode(f":{password}".encode()).decode()} if password else {}
+    connection.request("GET", path, headers=login)
     with connection.getresponse() as answer:
         return answer.status
+
+
+def the_page_has_the_packages_password(server):
+    password = server.sh(blocks("The page's password")[0])
+    expect([status_of(server, "/"), status_of(server, "/", password), status_of(server, "/metrics")], [401, 200, 200])
+    expect(server.sh("stat --format='%U %a' /etc/credstore/relmq.serve-password"), "root 600")
 
 
 def a_reload_applies_a_good_file_and_refuses_a_bad_one(server):
@@ -89,7 +97,7 @@ def the_watchdog_replaces_a_frozen_daemon(server):
 def the_daemons_start_while_the_database_is_away(server):
     server.write(CONFIG, json.dumps({**server.config, "mysql": {"socket": "/run/mysqld/none.sock"}}))
     server.systemctl("restart", DAEMONS)
-    expect(health_status(server), 503)
+    expect(status_of(server, "/health"), 503)
     for unit in DAEMONS:
         expect(server.show(unit, "SubState", "NRestarts"), "running 0")
 
@@ -98,7 +106,7 @@ def the_socket_of_the_database_is_in_reach(server):
     server.configure(mysql={"socket": SOCKET, "database": server.shop.name, "password_file": "mysql.password"})
     server.systemctl("restart", DAEMONS)
     server.shop.expect_flow()
-    wait_for("good health", lambda: health_status(server) == 200)
+    wait_for("good health", lambda: status_of(server, "/health") == 200)
 
 
 def credentials_replace_the_password_files(server):
@@ -108,7 +116,7 @@ def credentials_replace_the_password_files(server):
     server.follow("Passwords as credentials", {"relmq.json": server.config})
     expect(server.sh("ls /etc/relmq/*.password 2>/dev/null || sudo -u relmq test ! -x /etc/credstore"), "")
     server.shop.expect_flow()
-    expect(health_status(server), 401)
+    expect([status_of(server, "/"), status_of(server, "/", "for the page")], [401, 200])
     server.configure(serve={"port": 0, "password_file": "$CREDENTIALS_DIRECTORY/relmq.mysql-password"})
     server.systemctl("reload", DAEMONS)
     server.wait_for_status("relmq-serve", "a restart is needed for serve.password")
