@@ -31,7 +31,7 @@ relay:
 consumer:
   replicas: 2
 
-# Lets KEDA 2.14 or later scale the consumers by their due messages, up to consumer.replicas.
+# Lets KEDA 2.19 or later scale the consumers by their due messages, up to consumer.replicas.
 autoscaling:
   enabled: false
   minReplicas: 0

@@ -38,6 +38,18 @@ app.kubernetes.io/component: {{ last . }}
 {{ if or (dig "consumer" "queues" list .Values.config) .Values.config.sagas }}yes{{ end }}
 {{- end }}
 
+{{/* Not empty if Prometheus or KEDA must log in with the secret of services, because the password allows actions. */}}
+{{- define "relmq.scrapesWithSecret" -}}
+{{- $serve := set (include "relmq.part" (list . "serve") | fromYaml) "top" . }}
+{{- $acts := eq (include "relmq.setting" (list $serve "serve" "actions" false)) "true" }}
+{{- if and $acts (or .Values.monitoring.serviceMonitor (.Values.autoscaling).enabled) }}yes{{ end }}
+{{- end }}
+
+{{/* The Secret from which serve gets its variables. */}}
+{{- define "relmq.serveSecret" -}}
+{{ .Values.serve.existingSecret | default .Values.common.existingSecret | default (include "relmq.name" .) | quote }}
+{{- end }}
+
 {{/* serve answers only to the host names that it knows, so it gets those of its Service. */}}
 {{- define "relmq.config" -}}
 {{- $short := print (include "relmq.name" .) "-serve" }}

@@ -16,10 +16,12 @@ metadata:
   name: {{ $name }}-serve
 spec:
   secretTargetRef:
+    {{- if include "relmq.scrapesWithSecret" . }}
+    - {parameter: token, name: {{ include "relmq.serveSecret" . }}, key: RELMQ_SERVE_SECRET}
+    {{- else }}
     - {parameter: username, name: {{ $name }}-scrape, key: user}
-    - parameter: password
-      name: {{ .Values.serve.existingSecret | default .Values.common.existingSecret | default $name | quote }}
-      key: RELMQ_SERVE_PASSWORD
+    - {parameter: password, name: {{ include "relmq.serveSecret" . }}, key: RELMQ_SERVE_PASSWORD}
+    {{- end }}
 ---
 apiVersion: keda.sh/v1alpha1
 kind: ScaledObject
@@ -32,8 +34,10 @@ spec:
   maxReplicaCount: {{ int .Values.consumer.replicas }}
   pollingInterval: {{ dig "pollingInterval" 10 .Values.autoscaling | int }}
   cooldownPeriod: {{ dig "cooldownPeriod" 300 .Values.autoscaling | int }}
-  fallback: # while serve is down or cannot count, messages may be due
+  # While serve is down or cannot count, messages may be due. Only KEDA 2.19 and later then start a consumer from zero.
+  fallback:
     failureThreshold: 3
+    behavior: currentReplicasIfHigher # KEDA's default would stop all further consumers
     replicas: {{ max 1 .Values.autoscaling.minReplicas }}
   triggers:
     - type: metrics-api
@@ -44,5 +48,5 @@ spec:
         format: prometheus
         valueLocation: relmq_due_messages
         targetValue: {{ dig "messagesPerReplica" 100 .Values.autoscaling | int | quote }}
-        authMode: basic
+        authMode: {{ include "relmq.scrapesWithSecret" . | empty | ternary "basic" "bearer" }}
 {{- end }}

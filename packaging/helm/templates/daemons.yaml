@@ -6,6 +6,11 @@ env:
   RELMQ_PROBES_HOST: {valueFrom: {fieldRef: {fieldPath: status.podIP}}}
   {{- $probes := include "relmq.setting" (list . "probes" "port" 9473) }}
   RELMQ_PROBES_PORT: {{ $probes }}
+  {{- if and (eq .name "serve") (include "relmq.scrapesWithSecret" .top) }}
+  # If the Secret lacks this key, the rollout stops and names it. Otherwise only the scrapes would fail.
+  RELMQ_SERVE_SECRET:
+    valueFrom: {secretKeyRef: {name: {{ include "relmq.serveSecret" .top }}, key: RELMQ_SERVE_SECRET}}
+  {{- end }}
 container:
   ports:
     - {name: probes, containerPort: {{ $probes }}}

@@ -4,6 +4,10 @@
 {{- if not (or $secret .Values.secrets.RELMQ_SERVE_PASSWORD) }}
 {{- fail "serve needs a password: set secrets.RELMQ_SERVE_PASSWORD, or name a Secret in common.existingSecret" }}
 {{- end }}
+{{- $withSecret := include "relmq.scrapesWithSecret" . }}
+{{- if and $withSecret (not (or $secret .Values.secrets.RELMQ_SERVE_SECRET)) }}
+{{- fail "with serve.actions, Prometheus and KEDA must not get the page's password: set secrets.RELMQ_SERVE_SECRET" }}
+{{- end }}
 apiVersion: v1
 kind: Service
 metadata:
@@ -14,7 +18,7 @@ spec:
   ports: [{name: http, port: 9472, targetPort: http}]
   publishNotReadyAddresses: true # the page is needed most while a server is down
 
-{{- if or .Values.monitoring.serviceMonitor (.Values.autoscaling).enabled }}
+{{- if and (not $withSecret) (or .Values.monitoring.serviceMonitor (.Values.autoscaling).enabled) }}
 ---
 # serve takes any user name, but the Prometheus Operator and KEDA read it only from a Secret.
 apiVersion: v1
@@ -38,9 +42,14 @@ spec:
   endpoints:
     - port: http
       path: /metrics
+      {{- if $withSecret }}
+      authorization:
+        credentials: {name: {{ include "relmq.serveSecret" . }}, key: RELMQ_SERVE_SECRET}
+      {{- else }}
       basicAuth:
         username: {name: {{ $name }}-scrape, key: user}
-        password: {name: {{ $secret | default $name | quote }}, key: RELMQ_SERVE_PASSWORD}
+        password: {name: {{ include "relmq.serveSecret" . }}, key: RELMQ_SERVE_PASSWORD}
+      {{- end }}
       relabelings: # the rules want one job for each installation, named relmq...
         - {action: replace, targetLabel: job, replacement: relmq/{{ .Release.Namespace }}/{{ .Release.Name }}}
 {{- end }}

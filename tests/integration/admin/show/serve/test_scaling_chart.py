@@ -1,4 +1,4 @@
-"""What the Helm chart makes for KEDA. No cluster is asked."""
+"""What the Helm chart makes for KEDA and Prometheus. No cluster is asked."""
 
 import json
 import unittest
@@ -52,6 +52,29 @@ class Chart(unittest.TestCase):
         self.assertEqual(trigger["authenticationRef"]["name"], "main-relmq-serve")
         for secret in objects["TriggerAuthentication", "-serve"]["spec"]["secretTargetRef"]:
             self.assertIn(secret["key"], objects["Secret", secret["name"].removeprefix("main-relmq")]["data"])
+
+    def test_the_fallback_stops_no_consumer(self):
+        self.assertEqual(render(ON)["ScaledObject", "-consumer"]["spec"]["fallback"],
+                         {"failureThreshold": 3, "replicas": 1, "behavior": "currentReplicasIfHigher"})
+
+    def test_no_scraper_gets_a_password_that_allows_actions(self):
+        scraped = ON | {"monitoring": {"serviceMonitor": True}}
+        for actions in ({"config": VALUES["config"] | {"serve": {"actions": True}}},
+                        {"serve": {"env": {"RELMQ_SERVE_ACTIONS": "true"}}}):
+            render(actions)
+            self.assertIn("RELMQ_SERVE_SECRET", helm(scraped | actions, status=1).stderr)
+
+            for name, secret in (("main-relmq", {"secrets": VALUES["secrets"] | {"RELMQ_SERVE_SECRET": "s"}}),
+                                 ("own", {"common": VALUES["common"] | {"existingSecret": "own"}})):
+                objects, key = render(scraped | actions | secret), {"name": name, "key": "RELMQ_SERVE_SECRET"}
+                endpoint, = objects["ServiceMonitor", ""]["spec"]["endpoints"]
+                self.assertEqual((endpoint["authorization"], endpoint.get("basicAuth")), ({"credentials": key}, None))
+                self.assertEqual(objects["TriggerAuthentication", "-serve"]["spec"]["secretTargetRef"],
+                                 [{"parameter": "token"} | key])
+                trigger, = objects["ScaledObject", "-consumer"]["spec"]["triggers"]
+                self.assertEqual(trigger["metadata"]["authMode"], "bearer")
+                serve, = objects["Deployment", "-serve"]["spec"]["template"]["spec"]["containers"]
+                self.assertIn({"name": "RELMQ_SERVE_SECRET", "valueFrom": {"secretKeyRef": key}}, serve["env"])
 
     def test_values_of_an_earlier_chart_get_the_same_defaults(self):
         lacking = dict.fromkeys(("minReplicas", "messagesPerReplica", "pollingInterval", "cooldownPeriod"))
