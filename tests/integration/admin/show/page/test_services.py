@@ -21,6 +21,7 @@ class Page(services.Pair):
         self.serve()
         (BUILD / "page").mkdir(exist_ok=True)
         browser = Browser(BUILD / "page", self)
+        browser.open(f"http://anna:{self.page_password}@127.0.0.1:{self.port}/style.css")
         self.until(lambda: browser.open(f"http://127.0.0.1:{self.port}/") or browser.texts(".arrow p"),
                    ["0 waiting · 1 parked", "1 in the outbox · queue not known", "1 waiting"])
         self.assertEqual(browser.texts(".box"), ["shop", NAME, "others", NAME, "shop"])
