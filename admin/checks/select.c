@@ -155,14 +155,16 @@ static bool tells_of_cut(long number)
 
 static relmq_code read_warnings(MYSQL_RES *res, unsigned raised, relmq__error *err)
 {
-	const char *first = "none was kept";
+	const char *first = "none was kept", *first_number = "";
 	unsigned kept = 0;
 
 	for (MYSQL_ROW row; (row = mysql_fetch_row(res)) != NULL; kept++) {
 		if (tells_of_cut(strtol(row[1], NULL, 10)))
 			return relmq__fail(err, RELMQ_EDB, 0, "the server cut the result: %s", row[2]);
-		if (kept == 0)
+		if (kept == 0) {
+			first_number = row[1];
 			first = row[2];
+		}
 	}
 
 	if (kept < raised || raised == WARNINGS_MAX)
@@ -170,7 +172,8 @@ static relmq_code read_warnings(MYSQL_RES *res, unsigned raised, relmq__error *e
 		    "the server may have cut the result, because it keeps only %u warnings; remove their cause (%s)%s",
 		    kept, first, kept < WARNINGS_MAX ? ", or raise its max_error_count" : "");
 
-	LOG_WARN("reconcile", "the server warns about a SELECT: %s", first);
+	LOG_WARN("reconcile",
+	    "the server warns about a SELECT, with the code %s: run it by hand, and then SHOW WARNINGS", first_number);
 	return RELMQ_OK;
 }
 

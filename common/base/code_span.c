@@ -1,6 +1,7 @@
 /* base/code_span.c - pairs backticks, and skips those that a command has between a shell's quotes. */
 #include "base/code_span.h"
 
+#include <ctype.h>
 #include <string.h>
 
 static bool begins(const char *text, const char *lead)
@@ -45,19 +46,35 @@ const char *relmq__code_span(const char *text, const char **close)
 	return NULL;
 }
 
+/* The end of the single name, such as a table's, that the backtick opens; or NULL. */
+static const char *end_of_name(const char *open)
+{
+	const char *c = open + 1;
+	while (isalnum((unsigned char) *c) || (*c != '\0' && strchr("_-.", *c) != NULL))
+		c++;
+	return *c == '`' && c > open + 1 && !relmq__code_is_command(open + 1) ? c : NULL;
+}
+
+/* A backtick without a partner counts, because another text of the sentence may have one. A line break counts as a
+ * blank, which it may become. */
+static bool may_open_command(const char *text)
+{
+	for (const char *open = text; (open = strchr(open, '`')) != NULL; open++) {
+		if (!opens(text, open) && !isspace((unsigned char) open[-1]))
+			continue;
+
+		open = end_of_name(open);
+		if (open == NULL)
+			return true;
+		text = open + 1; /* the search for code starts anew there */
+	}
+	return false;
+}
+
 void relmq__code_unmark_commands(char *text)
 {
-	const char *open, *close;
-	for (const char *at = text; (open = relmq__code_span(at, &close)) != NULL;) {
-		bool is_name = memchr(open, ' ', (size_t) (close - open)) == NULL && !relmq__code_is_command(open + 1);
-		if (is_name) {
-			at = close + 1;
-			continue;
-		}
-
-		/* A backtick between the command's own quotes may now open another piece of code. */
-		text[open - text] = '\'';
-		text[close - text] = '\'';
-		at = open;
-	}
+	if (!may_open_command(text))
+		return;
+	for (char *backtick = text; (backtick = strchr(backtick, '`')) != NULL;)
+		*backtick = '\'';
 }

@@ -6,8 +6,8 @@
 const char *relmq__code_span(const char *text, const char **close);
 /** Does the code begin with a call of one of relmq's programs? */
 bool relmq__code_is_command(const char *code);
-/** For a text from outside, such as a service's reason: puts single quotes in place of the backticks around code that
- *  could be a command, so that it is never shown as relmq's own advice. A single name keeps its backticks. */
+/** For a text from outside: if one of its backticks could mark a command, replaces all by single quotes, so that it is
+ *  never shown as relmq's own advice. Single names keep their backticks. base/sentence.h does this to its arguments. */
 void relmq__code_unmark_commands(char *text);
 /** The first of the bytes `stops` that stands outside a shell's quotes, or the end of the text. */
 const char *relmq__code_find_unquoted(const char *code, const char *stops);

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/db_error_text.h"
 #include "base/fit.h"
 #include "base/log_json.h"
 #include "base/log_output.h"
@@ -85,6 +86,8 @@ void relmq__log_write(relmq_log_level level, const char *subject, const char *fm
 	(void) relmq__fit_vtext(raw, sizeof(raw), fmt, args);
 	va_end(args);
 
+	if (relmq__db_error_cut_values(raw))
+		(void) relmq__fit_text(raw, sizeof(raw), "%s (its text is left out, since it may quote a value)", raw);
 	relmq__log_escape(raw, line, sizeof(line));
 	sink.fn(level, subject, line, sink.arg);
 }

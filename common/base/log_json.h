@@ -1,7 +1,4 @@
-/* base/log_json.h - the log as one JSON object a line, and the message that a thread's lines are about.
- *
- * Such a log goes to a collector that many people read. So the JSON log leaves out those error texts of handlers and of
- * the database that may quote a payload; the text log has them. */
+/* base/log_json.h - the log as one JSON object a line, and the message that a thread's lines are about. */
 #ifndef RELMQ_BASE_LOG_JSON_H
 #define RELMQ_BASE_LOG_JSON_H
 
@@ -19,9 +16,6 @@ void relmq__log_set_json(bool json);
 bool relmq__log_is_json(void);
 /** The message that the calling thread's log lines are about; see LOG_ABOUT() in spans/context.h. */
 relmq__log_about *relmq__log_context(void);
-/** How many bytes of an error text a log line may quote, for "%.*s". The JSON log stops at the first colon, because a
- *  handler's or a server's text follows there, and may quote a payload. */
-int relmq__log_quotable(const char *text);
 
 /** Writes one whole line to stderr. */
 void relmq__log_json_line(const char *time, const char *level, const char *subject, const char *text);

@@ -7,6 +7,7 @@ list(APPEND relmq_library_sources
     common/base/clock.c
     common/base/code_span.c
     common/base/contact.c
+    common/base/db_error_text.c
     common/base/decimal.c
     common/base/error.c
     common/base/failpoint.c
@@ -28,6 +29,7 @@ list(APPEND relmq_library_sources
     common/base/redact.c
     common/base/repeats.c
     common/base/shipped.c
+    common/base/sentence.c
     common/base/shorten.c
     common/base/temp_file.c
     common/base/thread.c

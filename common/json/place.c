@@ -133,3 +133,11 @@ int relmq__json_line_of(const char *text, size_t len, const char *path, const ch
 	const char *member = key != NULL ? find_member(at, end, key, strlen(key)) : end;
 	return line_at(text, member != end ? member : at);
 }
+
+const char *relmq__json_mistake(json_error_t *e)
+{
+	char *quote = strstr(e->text, " near '");
+	if (quote != NULL)
+		*quote = '\0';
+	return e->text;
+}

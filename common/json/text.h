@@ -47,6 +47,8 @@ void relmq__json_keep_digits(const char *text, size_t n, relmq__buf *out, bool *
 /** `e` is jansson's refusal of `text`. True: the cause is a common one, such as a comment or a trailing comma; text,
  *  line and column of `e` now say that, and quote nothing of the text. */
 bool relmq__json_explain(const char *text, size_t len, json_error_t *e);
+/** Cuts the piece of the text that jansson quotes off its refusal, since it may be a secret. Returns `e->text`. */
+const char *relmq__json_mistake(json_error_t *e);
 
 /** The line, from 1, of `path` ("a.b[2].c") in valid JSON, or of the member `key` there unless that is NULL. For a
  *  part that is missing, the line of its parent. */

@@ -28,7 +28,7 @@ bool relmq__table_from_json(relmq__msg *m, const char *text, size_t len, amqp_ta
 	relmq__buf_free(&kept);
 	if (!json_is_object(root)) {
 		(void) relmq__fit_text(
-		    why, why_size, "not a JSON object: %s", root != NULL ? "other type" : where.text);
+		    why, why_size, "not a JSON object: %s", root != NULL ? "other type" : relmq__json_mistake(&where));
 		json_decref(root);
 		return false;
 	}

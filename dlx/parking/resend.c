@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/hash.h"
+#include "base/sentence.h"
 #include "dlx/ladder/ladder.h"
 #include "records/homes/broker_row.h"
 
@@ -60,12 +61,14 @@ static void note_refused(relmq__resend *r, const sent *s)
 
 	r->refused++;
 	if (r->refusal.code == RELMQ_OK)
-		(void) relmq__fail_from(&r->refusal, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, s->item.code,
-		    "%s%s%s %s did not take it%s: %s%s", s->item.exchange.len > 0 ? "exchange " : "queue",
-		    relmq__bytes_text(s->item.exchange, exchange, sizeof(exchange)),
-		    s->item.exchange.len > 0 ? ", routing key" : "",
-		    relmq__bytes_text(s->item.routing_key, key, sizeof(key)), r->parks ? "" : " back", s->item.reason,
-		    r->parks ? "" : "; it stays parked");
+		(void) relmq__fail_from(&r->refusal, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, s->item.code, "%s",
+		    relmq__sentence_of("%s%s%s %s did not take it%s: %s%s",
+		        s->item.exchange.len > 0 ? "exchange " : "queue",
+		        relmq__bytes_text(s->item.exchange, exchange, sizeof(exchange)),
+		        s->item.exchange.len > 0 ? ", routing key" : "",
+		        relmq__bytes_text(s->item.routing_key, key, sizeof(key)), r->parks ? "" : " back",
+		        s->item.reason, r->parks ? "" : "; it stays parked")
+		        .text);
 
 	if (s->item.permanent) /* the message is at fault, not its destination */
 		return;

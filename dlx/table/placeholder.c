@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/sentence.h"
 #include "dlx/ladder/ladder.h"
 #include "dlx/parking/session.h"
 #include "records/waiting/deferred_state.h"
@@ -66,9 +67,12 @@ static relmq_code search(relmq__db *db, const relmq__buf *sql, const relmq__row_
 
 		if (relmq__field_number(row[IS_LEASED]) != 0)
 			code = relmq__fail_from(err, RELMQ_EDB, RELMQ_F_RETRY, RELMQ_FROM_MYSQL, RELMQ__PARKING_BUSY,
-			    "a consumer has the key of message %s: try again, and first replace that consumer if it"
-			    " was killed",
-			    row[MSG_ID] != NULL ? row[MSG_ID] : "");
+			    "%s",
+			    relmq__sentence_of(
+			        "a consumer has the key of message %s: try again, and first replace that consumer if it"
+			        " was killed",
+			        row[MSG_ID] != NULL ? row[MSG_ID] : "")
+			        .text);
 	}
 
 	mysql_free_result(rows);

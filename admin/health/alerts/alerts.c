@@ -506,7 +506,7 @@ void relmq__alerts_note(relmq__alerts *alerts, const relmq__snapshot *snapshot)
 	};
 	in.writable = snapshot->database.known && !snapshot->read_only;
 	in.has_older = has_older(snapshot);
-	if (!relmq__findings_make(snapshot, &in.findings))
+	if (!relmq__findings_make_for_alerts(snapshot, &in.findings))
 		return;
 
 	(void) pthread_mutex_lock(&alerts->lock);

@@ -7,7 +7,6 @@
 #include <time.h>
 
 #include "base/log.h"
-#include "base/log_json.h"
 #include "base/minmax.h"
 #include "base/shorten.h"
 #include "program/proposal.h"
@@ -210,8 +209,7 @@ static void log_change(const relmq__ticket *t)
 	else if (t->to_log && t->closed != 0)
 		LOG_INFO("alerts", "closed %s%s%s", t->name, blank, t->subject);
 	else if (t->to_log)
-		LOG_WARN("alerts", "opened %s%s%s: %s", t->name, blank, t->subject,
-		    relmq__log_is_json() ? "see relmq status" : t->sentence); /* the sentence may quote a reason */
+		LOG_WARN("alerts", "opened %s%s%s: %s", t->name, blank, t->subject, t->sentence);
 }
 
 void relmq__tickets_settle(relmq__tickets *all, bool stored)

@@ -5,6 +5,7 @@
 
 #include "base/cell.h"
 #include "base/nearest.h"
+#include "base/sentence.h"
 #include "program/proposal.h"
 #include "records/routes/routes.h"
 #include "json/write.h"
@@ -45,7 +46,7 @@ static void add_line(relmq__buf *text, const char *exchange, const char *pattern
 	relmq__json_string(&line, "then", waits ? "set_aside" : "drop");
 	relmq__json_end_object(&line);
 
-	relmq__buf_addf(text, "if nobody needs them, add %s to publisher.unroutable.events%s%s",
+	relmq__sentence_add(text, "if nobody needs them, add %s to publisher.unroutable.events%s%s",
 	    line.failed ? "a line" : line.data, now.by_entry ? " before the entry that matches now" : "",
 	    waits ? ", or the same with \"drop\"" : "");
 	relmq__buf_free(&line);
@@ -112,7 +113,7 @@ static void explain_queue(const relmq__no_route *n, const char *name, relmq__buf
 	bool configured = relmq__settings_dlx(s, name) != NULL;
 
 	if (configured || relmq__queue_rows_find(n->rows, name) != NULL) {
-		relmq__buf_addf(text, "queue \"%s\" was not set up%s", name, configured ? "" : NEEDS_OWN_FILE);
+		relmq__sentence_add(text, "queue \"%s\" was not set up%s", name, configured ? "" : NEEDS_OWN_FILE);
 		add_retry(n, configured, command);
 		return;
 	}
@@ -122,10 +123,10 @@ static void explain_queue(const relmq__no_route *n, const char *name, relmq__buf
 	for (size_t i = 0; i < n->rows->count; i++)
 		relmq__nearest_offer(&near, n->rows->all[i].queue);
 
-	relmq__buf_addf(text, "relmq knows no queue \"%s\": add it to consumer.queues and run `relmq setup`%s", name,
-	    s->broker == RELMQ__BROKER_NONE ? "" : ", or set up the service that consumes it");
+	relmq__sentence_add(text, "relmq knows no queue \"%s\": add it to consumer.queues and run `relmq setup`%s",
+	    name, s->broker == RELMQ__BROKER_NONE ? "" : ", or set up the service that consumes it");
 	if (looks_mistyped(name, near.best))
-		relmq__buf_addf(text, "; or did you mean \"%s\"?", near.best);
+		relmq__sentence_add(text, "; or did you mean \"%s\"?", near.best);
 }
 
 /* No similar name is proposed: order.viewed is near order.paid, and its handler would take one for the other. */
@@ -140,7 +141,7 @@ static void explain_event(const relmq__no_route *n, relmq__buf *text, relmq__buf
 			found.binding = &n->bindings->all[i];
 
 	if (found.binding != NULL) {
-		relmq__buf_addf(text, "the binding of queue \"%s\" to exchange \"%s\" %s%s", found.binding->queue,
+		relmq__sentence_add(text, "the binding of queue \"%s\" to exchange \"%s\" %s%s", found.binding->queue,
 		    n->exchange,
 		    found.binding->holder[0] != '\0' ? "is postponed until all its consumers run with this file"
 		                                     : "was not set up",
@@ -149,7 +150,7 @@ static void explain_event(const relmq__no_route *n, relmq__buf *text, relmq__buf
 		return;
 	}
 
-	relmq__buf_addf(text,
+	relmq__sentence_add(text,
 	    "no queue is bound to exchange \"%s\" for \"%s\": add that to a queue's `bindings` and run `relmq setup`; ",
 	    n->exchange, key);
 
@@ -187,7 +188,7 @@ bool relmq__no_route_may_be_delivered(const relmq__no_route *n)
 static void explain_delayed(const relmq__no_route *n, relmq__buf *text)
 {
 	if (state_of(n) == RELMQ__ROUTE_BOUND)
-		relmq__buf_addf(text,
+		relmq__sentence_add(text,
 		    "the delayed-message plugin returns a message with x-delay, and delivers it to queue \"%s\" all the "
 		    "same",
 		    n->route->name);
@@ -203,7 +204,7 @@ static void explain_delayed(const relmq__no_route *n, relmq__buf *text)
 
 	const char *advice = strstr(n->error, "; to find that out, ");
 	if (advice != NULL)
-		relmq__buf_addf(text, "; to count such rows as sent, %s", advice + strlen("; to find that out, "));
+		relmq__sentence_add(text, "; to count such rows as sent, %s", advice + strlen("; to find that out, "));
 }
 
 void relmq__no_route_explain(const relmq__no_route *n, relmq__buf *text, relmq__buf *command)
@@ -213,10 +214,10 @@ void relmq__no_route_explain(const relmq__no_route *n, relmq__buf *text, relmq__
 	} else if (relmq__no_route_may_be_delivered(n)) {
 		explain_delayed(n, text);
 	} else if (state_of(n) == RELMQ__ROUTE_BOUND && n->routing_key != NULL) {
-		relmq__buf_addf(text, "the broker's bindings now lead to queue \"%s\"", n->route->name);
+		relmq__sentence_add(text, "the broker's bindings now lead to queue \"%s\"", n->route->name);
 		add_retry(n, false, command);
 	} else if (state_of(n) == RELMQ__ROUTE_BY_CONTENT) {
-		relmq__buf_addf(text,
+		relmq__sentence_add(text,
 		    "exchange \"%s\" has bindings, but does not route by the routing key: compare them with the headers "
 		    "of the rows",
 		    n->route->name);

@@ -18,7 +18,7 @@ static void say_each(relmq__evaluation *e, const relmq__seen_adoptions *all)
 		e->subject = seen->table;
 		relmq__buf_reset(&e->command);
 		relmq__buf_adds(&e->command, seen->command);
-		relmq__evaluation_yes(e, seen->since_us, "%s", seen->details);
+		relmq__evaluation_yes(e, seen->since_us, RELMQ__OWN, seen->details);
 	}
 }
 

@@ -37,8 +37,10 @@ relmq__audit_text relmq__audit_say(const relmq__snapshot *s, const relmq__seen_q
 		    (long long) a->unjudged);
 
 	if (a->missing > 0)
-		(void) relmq__fit_text(said.text, sizeof(said.text), "%lld missing, sent from %s to %s UTC, such as %s",
-		    (long long) a->missing, say_time(s, a->first_us).text, say_time(s, a->last_us).text, a->examples);
+		(void) relmq__fit_text(said.text, sizeof(said.text), "%s",
+		    relmq__sentence_of("%lld missing, sent from %s to %s UTC, such as %s", (long long) a->missing,
+		        say_time(s, a->first_us).text, say_time(s, a->last_us).text, a->examples)
+		        .text);
 	else if (a->until_us == 0)
 		(void) relmq__fit_text(said.text, sizeof(said.text), "not known: %s", a->part.why);
 	else
@@ -130,7 +132,7 @@ static void check_obstacle(relmq__evaluation *e, const relmq__seen_queue *q)
 	    is_outdated(e->snapshot, q))
 		relmq__evaluation_not_known(e, a->obstacle);
 	else
-		relmq__evaluation_yes(e, a->stalled_us, "%s%s%s%s; its last round was %s ago",
+		relmq__evaluation_yes(e, a->stalled_us, "%s%s%s" RELMQ__OWN "; its last round was %s ago",
 		    a->service[0] != '\0' ? "at service " : "", a->service, a->service[0] != '\0' ? ", " : "",
 		    a->obstacle, relmq__evaluation_ago(e, a->looked_us / 1000).text);
 }
@@ -141,7 +143,7 @@ static void check_retention(relmq__evaluation *e, const relmq__seen_audit *a)
 	int64_t kept_us = e->snapshot->settings->publisher.sent_retention_ms * 1000;
 	int64_t since_us = a->is_running ? a->until_us : a->looked_us;
 	if (since_us != 0 && kept_us > 0 && e->snapshot->clock_us - since_us >= kept_us / 10 * 9)
-		relmq__evaluation_yes(e, since_us, "publisher.sent_retention runs out, and %s",
+		relmq__evaluation_yes(e, since_us, "publisher.sent_retention runs out, and " RELMQ__OWN,
 		    a->is_running ? "the audit has not caught up: work off the queue's backlog, or raise that key"
 		                  : RELMQ__NO_AUDIT_RUNS);
 }
@@ -156,7 +158,7 @@ static void find_stall(relmq__evaluation *e, const relmq__seen_queue *q)
 
 	if (s->audit_unreadable) {
 		if (is_wanted)
-			relmq__evaluation_yes(e, 0, "%s", RELMQ__AUDIT_UNREADABLE);
+			relmq__evaluation_yes(e, 0, RELMQ__OWN, RELMQ__AUDIT_UNREADABLE);
 		return;
 	}
 

@@ -5,6 +5,7 @@
 #include "admin/health/rules/rule.h"
 #include "base/cell.h"
 #include "base/fit.h"
+#include "base/shorten.h"
 #include "settings/key.h"
 
 static const char *remedy_for_workers(const relmq__snapshot *s, const char *queue)
@@ -16,7 +17,8 @@ static const char *remedy_for_workers(const relmq__snapshot *s, const char *queu
 	return "raise it if the database can take more, or speed up the handler";
 }
 
-relmq__bottleneck_text relmq__bottleneck_say(const relmq__snapshot *s, const relmq__queue_report *q, const char *lead)
+static relmq__bottleneck_text say_bottleneck(
+    const relmq__snapshot *s, const relmq__queue_report *q, const char *lead, const char *reason)
 {
 	relmq__bottleneck_text t = { "" };
 	char age[RELMQ__AGE_SIZE], rate[RELMQ__CONFIG_DECIMAL_SIZE];
@@ -24,10 +26,12 @@ relmq__bottleneck_text relmq__bottleneck_say(const relmq__snapshot *s, const rel
 		return t;
 
 	const relmq__report_bottleneck *b = &q->sum.bottleneck;
-	const char *reason = b->reason[0] != '\0' ? b->reason : "no reason given";
+	if (reason[0] == '\0')
+		reason = "no reason given";
 	long long limit = b->limit;
 	relmq__age_text(b->for_ms / 1000, age);
-#define SAY(words, ...) (void) relmq__fit_text(t.text, sizeof(t.text), "%sfor %s " words, lead, age, __VA_ARGS__)
+#define SAY(words, ...) \
+	relmq__shorten(t.text, sizeof(t.text), relmq__sentence_of("%sfor %s " words, lead, age, __VA_ARGS__).text)
 	switch (b->cause) {
 	case RELMQ__CAUSE_NONE:
 		break;
@@ -68,6 +72,19 @@ relmq__bottleneck_text relmq__bottleneck_say(const relmq__snapshot *s, const rel
 	}
 #undef SAY
 	return t;
+}
+
+relmq__bottleneck_text relmq__bottleneck_say(const relmq__snapshot *s, const relmq__queue_report *q, const char *lead)
+{
+	return say_bottleneck(s, q, lead, q != NULL ? q->sum.bottleneck.reason : "");
+}
+
+relmq__bottleneck_text relmq__evaluation_bottleneck(relmq__evaluation *e, const char *lead)
+{
+	const relmq__queue_report *q = e->queue->report;
+	bool has_reason = q != NULL && q->sum.bottleneck.cause >= RELMQ__CAUSE_PAUSE;
+	return say_bottleneck(
+	    e->snapshot, q, lead, has_reason ? relmq__evaluation_reason(e, q->sum.bottleneck.reason) : "");
 }
 
 relmq__bottleneck_text relmq__batches_say(const relmq__queue_report *q)
@@ -148,8 +165,10 @@ relmq__bottleneck_text relmq__ordering_say(const relmq__snapshot *s, const relmq
 		return t;
 
 	relmq__age_text(for_ms / 1000, age);
-	size_t n = relmq__fit_text(t.text, sizeof(t.text),
-	    "bottleneck: for %s the rows of key %s have waited for each other's confirms; ", age, key);
+	size_t n = relmq__fit_text(t.text, sizeof(t.text), "%s",
+	    relmq__sentence_of(
+	        "bottleneck: for %s the rows of key %s have waited for each other's confirms; ", age, key)
+	        .text);
 	if (limited != NULL)
 		(void) snprintf(t.text + n, sizeof(t.text) - n, "choose finer keys: " CAN_REFUSE, limited);
 	else

@@ -154,7 +154,7 @@ void relmq__find_effect_uncertain(relmq__evaluation *e)
 
 	relmq__evaluation_trace(e, last->msg_id, strlen(last->msg_id));
 	relmq__evaluation_yes(e, 0, "the last was %s ago, message %s: %s", relmq__evaluation_ago(e, last->at_ms).text,
-	    last->msg_id, last->reason);
+	    last->msg_id, relmq__evaluation_reason(e, last->reason));
 }
 
 /* A service may ask for a pause in its normal work, so only a long pause counts. A refusal counts at once: it lasts
@@ -171,11 +171,13 @@ void relmq__find_queue_paused(relmq__evaluation *e)
 	bool has_lasted = b->cause == RELMQ__CAUSE_PAUSE && for_ms >= e->limits->message_stuck_ms;
 
 	if (has_lasted && relmq__seen_is_uncounted(e->snapshot, e->queue))
-		relmq__evaluation_yes(e, since_us, "for %s its calls have failed, and none has succeeded (%s); %s",
-		    relmq__age_of(for_ms / 1000).text, b->reason[0] != '\0' ? b->reason : "no reason given",
+		relmq__evaluation_yes(e, since_us,
+		    "for %s its calls have failed, and none has succeeded (%s); " RELMQ__OWN,
+		    relmq__age_of(for_ms / 1000).text,
+		    b->reason[0] != '\0' ? relmq__evaluation_reason(e, b->reason) : "no reason given",
 		    relmq__uncounted_say(e->queue->name, relmq__seen_uncounted_until_us(e->queue)).text);
 	else if (has_lasted || b->cause == RELMQ__CAUSE_REFUSAL)
-		relmq__evaluation_yes(e, since_us, "%s", relmq__bottleneck_say(e->snapshot, e->queue->report, "").text);
+		relmq__evaluation_yes(e, since_us, RELMQ__OWN, relmq__evaluation_bottleneck(e, "").text);
 }
 
 /* The report keeps the fault for a while, so the problem ends when no message waits for it any more. Such a message has
@@ -202,7 +204,7 @@ void relmq__find_statement_fails(relmq__evaluation *e)
 	relmq__evaluation_example(e, last->msg_id, strlen(last->msg_id));
 	relmq__evaluation_yes(e, q->deferred.failing_us,
 	    "last for message %s (%s); correct the database or the handler, and the messages run by themselves; %s%s",
-	    last->msg_id, last->reason,
+	    last->msg_id, relmq__evaluation_reason(e, last->reason),
 	    counts ? "outage_limit is over, so each failure costs an attempt" : "no attempts are counted before ",
 	    counts ? "" : relmq__uncounted_end(until_us).text);
 }
@@ -234,7 +236,7 @@ void relmq__find_retrying(relmq__evaluation *e)
 	relmq__duration_text(e->limits->window_ms, window);
 	relmq__evaluation_example(e, r->failure.msg_id, strlen(r->failure.msg_id));
 	relmq__evaluation_yes(e, 0, "%llu of %llu attempts have failed in the last %s; the last failure was %s (%s)",
-	    retried, all, window, r->failure.msg_id, r->failure.reason);
+	    retried, all, window, r->failure.msg_id, relmq__evaluation_reason(e, r->failure.reason));
 }
 
 void relmq__find_queue_growing(relmq__evaluation *e)
@@ -254,8 +256,8 @@ void relmq__find_queue_growing(relmq__evaluation *e)
 
 	if (rises >= e->limits->growing_rises && r->ready[last] > e->limits->growing_messages)
 		relmq__evaluation_yes(e, e->snapshot->clock_us - rises * e->limits->growing_interval_ms * 1000,
-		    "the ready messages rose from %lld to %lld%s", (long long) r->ready[first],
-		    (long long) r->ready[last], relmq__bottleneck_say(e->snapshot, e->queue->report, "; ").text);
+		    "the ready messages rose from %lld to %lld" RELMQ__OWN, (long long) r->ready[first],
+		    (long long) r->ready[last], relmq__evaluation_bottleneck(e, "; ").text);
 	else if (relmq__without_broker(e->snapshot) && q->deferred.of[RELMQ__DEFERRED_WAITING].cut)
 		relmq__evaluation_not_known(e, "more messages wait than are counted");
 	else if (first == 0 || r->ready[first] < 0 || r->ready[first - 1] < 0)
@@ -289,6 +291,6 @@ void relmq__find_latency(relmq__evaluation *e)
 		relmq__evaluation_not_known(
 		    e, "alerts.latency is above 1m, the longest time that consumers tell apart");
 	else
-		relmq__evaluation_yes(e, 0, "%llu of %llu in the last %s took longer than %s%s", slow, all, window,
-		    bound, relmq__bottleneck_say(e->snapshot, e->queue->report, "; ").text);
+		relmq__evaluation_yes(e, 0, "%llu of %llu in the last %s took longer than %s" RELMQ__OWN, slow, all,
+		    window, bound, relmq__evaluation_bottleneck(e, "; ").text);
 }

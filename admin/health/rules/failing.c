@@ -3,7 +3,7 @@
 #include <time.h>
 
 #include "admin/health/rules/rule.h"
-#include "base/fit.h"
+#include "base/shorten.h"
 #include "program/uncounted.h"
 #include "json/write.h"
 
@@ -80,8 +80,9 @@ relmq__bottleneck_text relmq__failing_say(const relmq__failing *failing)
 		advice = relmq__uncounted_say(failing->queue, failing->until_us);
 	relmq__proposal_copy(advice.text, sizeof(advice.text), advice.text);
 
-	(void) relmq__fit_text(t.text, sizeof(t.text), "failing since %02d:%02d UTC: %s%s%s", utc.tm_hour, utc.tm_min,
-	    failing->reason, failing->is_uncounted ? "; " : "", advice.text);
+	relmq__sentence whole = relmq__sentence_of("failing since %02d:%02d UTC: %s%s" RELMQ__OWN, utc.tm_hour,
+	    utc.tm_min, failing->reason, failing->is_uncounted ? "; " : "", advice.text);
+	relmq__shorten(t.text, sizeof(t.text), whole.text);
 	return t;
 }
 

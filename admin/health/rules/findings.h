@@ -32,6 +32,9 @@ typedef struct relmq__findings {
 
 /** Applies every rule. The findings do not point into the snapshot. False: out of memory, and `out` is empty. */
 [[nodiscard]] bool relmq__findings_make(const relmq__snapshot *snapshot, relmq__findings *out);
+/** The same for tickets, which go to logs and chats. The sentences quote nothing that may come from a payload: they
+ *  have only the kind of a reason, no business key, and no value from an error of the database. */
+[[nodiscard]] bool relmq__findings_make_for_alerts(const relmq__snapshot *snapshot, relmq__findings *out);
 void relmq__findings_free(relmq__findings *findings);
 /** Keeps only the findings with these names, and the causes that hide them: a hidden problem is no all-clear. */
 void relmq__findings_keep(relmq__findings *findings, char *const *names, size_t count);

@@ -4,7 +4,6 @@
 #include "admin/health/inspect/no_route.h"
 #include "admin/health/rules/rule.h"
 #include "base/cell.h"
-#include "base/code_span.h"
 #include "base/fit.h"
 #include "records/routes/routes.h"
 
@@ -93,14 +92,10 @@ void relmq__find_relay_fails(relmq__evaluation *e)
 		if (job == NULL || error == NULL)
 			continue;
 
-		char text[512];
-		(void) relmq__fit_text(text, sizeof(text), "%s", error);
-		relmq__code_unmark_commands(text); /* a trigger can signal any text */
-
 		int64_t at_us = json_integer_value(json_object_get(r->report, "at_us"));
 		int64_t for_ms = json_integer_value(json_object_get(failing, "for_ms"));
 		e->subject = r->owner.text;
-		relmq__evaluation_yes(e, at_us > 0 ? at_us - for_ms * 1000 : 0, "it fails at %s: %s", job, text);
+		relmq__evaluation_yes(e, at_us > 0 ? at_us - for_ms * 1000 : 0, "it fails at %s: %s", job, error);
 	}
 }
 
@@ -175,7 +170,7 @@ static void say_destination(
 	    routing_key != NULL ? routing_key : "*");
 	relmq__destination_filters(&e->command, exchange, routing_key);
 
-	relmq__buf_add(&text, details, (size_t) relmq__no_route_lead(details));
+	relmq__sentence_add(&text, "%.*s", (int) relmq__no_route_lead(details), details);
 	if (!n.abandoned)
 		add_held_up(e, &n, &text);
 
@@ -190,7 +185,7 @@ static void say_destination(
 
 	e->failed = e->failed || text.failed || filters.failed || command.failed;
 	e->subject = subject;
-	relmq__evaluation_yes(e, since_us, "%s", text.failed ? "" : text.data);
+	relmq__evaluation_yes(e, since_us, RELMQ__OWN, text.failed ? "" : text.data);
 	e->subject = "";
 
 	relmq__buf_free(&text);
@@ -331,7 +326,7 @@ void relmq__find_rows_locked(relmq__evaluation *e)
 			relmq__evaluation_advise_sql(e, s->lock_holder.statement);
 			relmq__evaluation_yes(e,
 			    s->clock_us - relmq__seen_relay_number(relay, "locked", "oldest_ms") * 1000,
-			    "%lld at relay %s, such as row %lld; %s", (long long) rows, relay->owner.text,
+			    "%lld at relay %s, such as row %lld; " RELMQ__OWN, (long long) rows, relay->owner.text,
 			    (long long) s->locked_id, s->lock_holder.text);
 		}
 	}

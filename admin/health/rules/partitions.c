@@ -77,7 +77,7 @@ void relmq__find_partition_full(relmq__evaluation *e)
 
 	if (fullest != NULL && fullest->ready == 0 && q->router != NULL)
 		relmq__evaluation_yes(
-		    e, 0, "%s; check its policy, and the router's log", q->router->report.partitions.trouble);
+		    e, 0, RELMQ__OWN "; check its policy, and the router's log", q->router->report.partitions.trouble);
 	else if (fullest != NULL)
 		relmq__evaluation_yes(e, 0, "%s has %lld ready, and the router waits for room there; %s", fullest->name,
 		    (long long) fullest->ready,
@@ -166,7 +166,8 @@ void relmq__find_resize_stuck(relmq__evaluation *e)
 		const relmq__report_partitions *r = &p->report.partitions;
 		if (r->trouble[0] != '\0' && r->refusing == 0)
 			relmq__evaluation_yes(e, (p->reported_at_ms - r->trouble_ms) * 1000,
-			    "process %lld on %s says: %s", (long long) p->report.pid, p->report.host, r->trouble);
+			    "process %lld on %s says: " RELMQ__OWN, (long long) p->report.pid, p->report.host,
+			    r->trouble);
 	}
 
 	int64_t now_us = e->snapshot->clock_us, began_us = now_us - e->queue->layout.age_ms * 1000;

@@ -10,7 +10,7 @@ static void say(relmq__evaluation *e, int64_t since_us, relmq__buf *text)
 {
 	e->failed = e->failed || text->failed;
 	if (!text->failed)
-		relmq__evaluation_yes(e, since_us, "%s", text->data);
+		relmq__evaluation_yes(e, since_us, RELMQ__OWN, text->data);
 }
 
 /* Answers not known unless the broker has answered for the work queue and its partitions. */
@@ -29,27 +29,29 @@ static void require_all_places(relmq__evaluation *e)
 	(void) relmq__evaluation_knows(e, &e->queue->parked.part);
 }
 
-static void add_observations(const relmq__evaluation *e, relmq__buf *text)
+static void add_observations(relmq__evaluation *e, relmq__buf *text)
 {
 	const relmq__seen_queue *q = e->queue;
 	const relmq__process_report *silent = relmq__silent_consumer(e->snapshot, q, false);
 
 	if (relmq__seen_waiting(e->snapshot, q, text) == 0)
 		relmq__buf_adds(text, "none ready");
-	relmq__buf_addf(text, "; %zu consumer(s) report", q->report != NULL ? q->report->live : 0);
+	relmq__sentence_add(text, "; %zu consumer(s) report", q->report != NULL ? q->report->live : 0);
 	if (q->report == NULL)
 		return;
 
 	const relmq__report *r = &q->report->sum;
 	if (silent != NULL)
-		relmq__buf_addf(text, "; process %lld on %s has stopped reporting, so it may hang or lack the database",
+		relmq__sentence_add(text,
+		    "; process %lld on %s has stopped reporting, so it may hang or lack the database",
 		    (long long) silent->report.pid, silent->report.host);
 	if (r->longest_ms > 0)
-		relmq__buf_addf(text, "; process %lld on %s has %s", (long long) r->pid, r->host, r->longest_id);
+		relmq__sentence_add(text, "; process %lld on %s has %s", (long long) r->pid, r->host, r->longest_id);
 	if (r->failure.at_ms * 1000 > q->progress.finished_us)
-		relmq__buf_addf(text, "; the last failure was %s (%s)", r->failure.msg_id, r->failure.reason);
+		relmq__sentence_add(text, "; the last failure was %s (%s)", r->failure.msg_id,
+		    relmq__evaluation_reason(e, r->failure.reason));
 
-	relmq__buf_adds(text, relmq__bottleneck_say(e->snapshot, q->report, "; ").text);
+	relmq__buf_adds(text, relmq__evaluation_bottleneck(e, "; ").text);
 }
 
 void relmq__find_standstill(relmq__evaluation *e)
@@ -154,7 +156,8 @@ void relmq__find_database_went_back(relmq__evaluation *e)
 
 	for (const relmq__loss *l = all->items; l < all->items + all->count; l++)
 		if (!relmq__loss_is_of_queue(l))
-			relmq__evaluation_yes(e, l->noticed_us, "%s; send again what is missing, and %s", l->text,
+			relmq__evaluation_yes(e, l->noticed_us, "%s; send again what is missing, and " RELMQ__OWN,
+			    l->text,
 			    has_loss_of_queue(e->snapshot)
 			        ? "end the losses of the queues before you acknowledge this one"
 			        : "then run `relmq acknowledge`");

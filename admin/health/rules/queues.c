@@ -137,15 +137,17 @@ static bool parks_with_key(const relmq__seen_queue *q)
 	return q->consumer != NULL && q->consumer->on_park == RELMQ__PARK_HOLD_KEY;
 }
 
-static void add_parked_places(const relmq__seen_queue *q, long long in_broker, relmq__buf *text)
+static void add_parked_places(relmq__evaluation *e, long long in_broker, relmq__buf *text)
 {
+	const relmq__seen_queue *q = e->queue;
 	const relmq__seen_messages *table = &q->parked;
 	if (in_broker > 0 || table->count == 0)
 		relmq__buf_addf(text, "%lld in %s%s", in_broker, q->parking.name, table->count > 0 ? " and " : "");
 	if (table->count > 0)
 		relmq__buf_addf(text, "%s%lld in the table message_parked, such as %s (%s)",
 		    table->count >= RELMQ__ROWS_SAMPLED ? "at least " : "", (long long) table->count,
-		    table->msg_id.len > 0 ? table->msg_id.text : "one without an id", table->reason);
+		    table->msg_id.len > 0 ? table->msg_id.text : "one without an id",
+		    relmq__evaluation_reason(e, table->reason));
 }
 
 /* Says what waits behind the parked messages that hold their keys, and whether the keys of others have gone on. */
@@ -181,7 +183,7 @@ void relmq__find_parked(relmq__evaluation *e)
 	bool holds_keys = parks_with_key(e->queue) || e->queue->deferred.of[RELMQ__DEFERRED_PLACEHOLDER].count > 0;
 	if (parked >= e->limits->parked_messages || (holds_keys && parked > 0)) {
 		relmq__buf text = { 0 };
-		add_parked_places(e->queue, ready, &text);
+		add_parked_places(e, ready, &text);
 		add_held_keys(e->queue, ready, &text);
 
 		e->failed = e->failed || text.failed;
@@ -208,8 +210,16 @@ void relmq__find_keys_held(relmq__evaluation *e)
 	    e->snapshot->clock_us - relmq__seen_unpaused_us(e->queue, held->since_us) >=
 	        e->limits->keys_held_ms * 1000) {
 		relmq__evaluation_example(e, held->msg_id.text, held->msg_id.len);
-		relmq__evaluation_yes(e, held->since_us, "key %s waits for message %s (%s)", held->key.text,
-		    held->msg_id.text, held->reason[0] != '\0' ? held->reason : "not tried yet");
+		const char *reason =
+		    held->reason[0] != '\0' ? relmq__evaluation_reason(e, held->reason) : "not tried yet";
+		if (e->is_for_alerts) { /* a key is often a value of the payload, such as a mail address */
+			e->withholds = true;
+			relmq__evaluation_yes(
+			    e, held->since_us, "a key waits for message %s (%s)", held->msg_id.text, reason);
+		} else {
+			relmq__evaluation_yes(e, held->since_us, "key %s waits for message %s (%s)", held->key.text,
+			    held->msg_id.text, reason);
+		}
 	} else if (e->snapshot->uses_lists) {
 		if (e->queue->deferred.estimated && e->snapshot->oldest_deferred_us >= e->limits->keys_held_ms * 1000)
 			relmq__evaluation_not_known(e, "the backlog has too many keys to look at each");

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "admin/shell.h"
+#include "base/db_error_text.h"
 #include "base/utf8.h"
 
 /* --- texts -------------------------------------------------------------------------- */
@@ -88,10 +89,21 @@ relmq__age relmq__evaluation_ago(const relmq__evaluation *e, int64_t at_ms)
 	return relmq__age_of(age_ms > 0 ? age_ms / 1000 : 0);
 }
 
+const char *relmq__evaluation_reason(relmq__evaluation *e, const char *reason)
+{
+	if (!e->is_for_alerts || reason[0] == '\0')
+		return reason;
+
+	e->kind = relmq__reason_kind_of(reason);
+	if (strcmp(e->kind.text, reason) != 0)
+		e->withholds = true;
+	return e->kind.text[0] != '\0' ? e->kind.text : "its reason is left out here";
+}
+
 static void begin_answer(relmq__evaluation *e)
 {
 	e->stands_still = e->rule->stands_still;
-	e->is_unread = e->has_lasted = false;
+	e->is_unread = e->has_lasted = e->withholds = false;
 	e->example.len = 0;
 	relmq__evaluation_advise(e, e->rule->command);
 }
@@ -248,27 +260,30 @@ static void drop_repeated_command(char *details, const char *command)
 void relmq__evaluation_yes(relmq__evaluation *e, int64_t since_us, const char *details, ...)
 {
 	const char *lead = e->rule->sentence, *placeholder = lead + strcspn(lead, "@");
-	char *rest = NULL;
-	relmq__buf sentence = { 0 };
+	relmq__buf rest = { 0 }, sentence = { 0 };
 	va_list args;
 
 	va_start(args, details);
-	bool written = vasprintf(&rest, details, args) >= 0;
+	relmq__sentence_vadd(&rest, details, args);
 	va_end(args);
 
-	if (written && e->command.len > 0)
-		drop_repeated_command(rest, e->command.data);
+	if (rest.len > 0 && e->command.len > 0)
+		drop_repeated_command(rest.data, e->command.data);
+	if (rest.len > 0 && e->is_for_alerts && relmq__db_error_cut_values(rest.data))
+		e->withholds = true;
 
 	relmq__buf_add(&sentence, lead, (size_t) (placeholder - lead));
 	if (*placeholder == '@')
-		relmq__buf_addf(&sentence, "%s%s", e->subject, placeholder + 1);
-	relmq__buf_addf(&sentence, ": %s", written ? rest : "");
+		relmq__sentence_add(&sentence, "%s%s", e->subject, placeholder + 1);
+	relmq__buf_addf(&sentence, ": %s", relmq__buf_text(&rest));
+	if (e->withholds)
+		relmq__buf_adds(&sentence, "; `relmq status` has the details");
 
-	e->failed = e->failed || !written || sentence.failed;
+	e->failed = e->failed || rest.failed || sentence.failed;
 	record(e, RELMQ__YES, since_us, sentence.failed ? "" : sentence.data);
 
 	relmq__buf_free(&sentence);
-	free(written ? rest : NULL);
+	relmq__buf_free(&rest);
 }
 
 void relmq__evaluation_not_known(relmq__evaluation *e, const char *why)
@@ -376,9 +391,11 @@ static relmq__rule variant_of(const relmq__rule *rule, const relmq__snapshot *s)
 	return variant;
 }
 
-bool relmq__findings_make(const relmq__snapshot *snapshot, relmq__findings *out)
+static bool evaluate(const relmq__snapshot *snapshot, bool is_for_alerts, relmq__findings *out)
 {
-	relmq__evaluation e = { .snapshot = snapshot, .limits = &snapshot->settings->alerts, .out = out };
+	relmq__evaluation e = {
+		.snapshot = snapshot, .limits = &snapshot->settings->alerts, .is_for_alerts = is_for_alerts, .out = out
+	};
 	*out = (relmq__findings){ 0 };
 	relmq__rule variant;
 	e.rule = &variant;
@@ -393,6 +410,16 @@ bool relmq__findings_make(const relmq__snapshot *snapshot, relmq__findings *out)
 	if (e.failed)
 		relmq__findings_free(out);
 	return !e.failed;
+}
+
+bool relmq__findings_make(const relmq__snapshot *snapshot, relmq__findings *out)
+{
+	return evaluate(snapshot, false, out);
+}
+
+bool relmq__findings_make_for_alerts(const relmq__snapshot *snapshot, relmq__findings *out)
+{
+	return evaluate(snapshot, true, out);
 }
 
 void relmq__findings_free(relmq__findings *findings)

@@ -4,7 +4,9 @@
 
 #include "admin/health/rules/findings.h"
 #include "base/cell.h"
+#include "base/sentence.h"
 #include "program/proposal.h"
+#include "records/message/reason.h"
 
 #define RELMQ__MYSQL      "mysql "
 #define RELMQ__NO_COMMAND "" /* for a problem whose sentence has all that relmq knows */
@@ -63,14 +65,21 @@ struct relmq__evaluation {
 	bool only_standstills; /* set by a rule: a cause that leaves other messages moving does not explain its yes */
 	bool no_cause;         /* set by a rule: no cause explains its yes */
 	bool is_unread, has_lasted; /* of the next answer; see relmq__finding */
+	bool is_for_alerts;         /* see relmq__findings_make_for_alerts() */
+	bool withholds;             /* the next yes leaves out a reason or a key */
+	relmq__reason_kind kind;    /* what relmq__evaluation_reason() has last returned for an alert */
 	const relmq__rule *rule;
 	relmq__findings *out;
 	bool failed;
 };
 
-/** The first yes about a subject counts, and replaces a not known. */
+/** The first yes about a subject counts, and replaces a not known. `details` is a format of base/sentence.h. */
 void relmq__evaluation_yes(relmq__evaluation *e, int64_t since_us, const char *details, ...)
     __attribute__((format(printf, 3, 4)));
+/** What the next yes may say of a message's reason: all of it, or in an alert its kind. Valid until the next call. */
+const char *relmq__evaluation_reason(relmq__evaluation *e, const char *reason);
+/** bottleneck.c: relmq__bottleneck_say() for e->queue, with such a reason. */
+relmq__bottleneck_text relmq__evaluation_bottleneck(relmq__evaluation *e, const char *lead);
 /** For a limit of what relmq can know, which healthy operation may have for any time. */
 void relmq__evaluation_not_known(relmq__evaluation *e, const char *why);
 /** Not known, because a server did not give a fact. If that lasts, it is the problem cannot-check. */

@@ -17,9 +17,14 @@ static void say_stuck(relmq__evaluation *e, const relmq__seen_kind *kind)
 	}
 
 	relmq__evaluation_example(e, oldest->id, strlen(oldest->id));
-	relmq__evaluation_yes(e, oldest->overdue ? oldest->due_us : oldest->state_us, "%s%lld, %s %s at step %s (%s)",
-	    capped ? "at least " : "", count, count == 1 ? "namely" : "such as", oldest->id, oldest->step,
-	    oldest->overdue ? RELMQ__SAGAS_OVERDUE_REASON : oldest->reason);
+
+	/* The coordinator's own words end at the first colon, and a participant's reason follows. */
+	const char *why = oldest->overdue ? RELMQ__SAGAS_OVERDUE_REASON : oldest->reason;
+	size_t shown = e->is_for_alerts ? strcspn(why, ":") : strlen(why);
+	e->withholds = why[shown] != '\0';
+	relmq__evaluation_yes(e, oldest->overdue ? oldest->due_us : oldest->state_us, "%s%lld, %s %s at step %s (%.*s)",
+	    capped ? "at least " : "", count, count == 1 ? "namely" : "such as", oldest->id, oldest->step, (int) shown,
+	    why);
 }
 
 /* Whether the saga's queue is paused by hand. Its time-outs wait in that queue, so its sagas become overdue. */

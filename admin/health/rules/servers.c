@@ -56,14 +56,14 @@ void relmq__find_database_down(relmq__evaluation *e)
 	if (e->snapshot->no_session) {
 		relmq__evaluation_advise(e, RELMQ__SHOW_SESSIONS);
 		relmq__evaluation_yes(e, 0,
-		    "%s; the server runs, but no session is left for this inspection: " RELMQ__MORE_SESSIONS,
+		    RELMQ__OWN "; the server runs, but no session is left for this inspection: " RELMQ__MORE_SESSIONS,
 		    e->snapshot->tables.why);
 		return;
 	}
 
 	if (e->snapshot->wrong_schema)
 		relmq__evaluation_advise(e, "relmq setup");
-	relmq__evaluation_yes(e, 0, "%s", e->snapshot->tables.why);
+	relmq__evaluation_yes(e, 0, RELMQ__OWN, e->snapshot->tables.why);
 }
 
 void relmq__find_database_read_only(relmq__evaluation *e)
@@ -94,8 +94,8 @@ void relmq__find_fallback(relmq__evaluation *e)
 		for (const relmq__fallback *f = p->fallbacks.items; f < p->fallbacks.items + p->fallbacks.count; f++) {
 			e->subject = f->name;
 			if (f->is_problem)
-				relmq__evaluation_yes(
-				    e, 0, "%s (%s, process %lld on %s)", f->text, p->role, (long long) p->pid, p->host);
+				relmq__evaluation_yes(e, 0, RELMQ__OWN " (%s, process %lld on %s)", f->text, p->role,
+				    (long long) p->pid, p->host);
 		}
 	}
 
@@ -106,5 +106,5 @@ void relmq__find_fallback(relmq__evaluation *e)
 void relmq__find_broker_down(relmq__evaluation *e)
 {
 	if (!e->snapshot->broker.known)
-		relmq__evaluation_yes(e, 0, "%s", e->snapshot->broker.why);
+		relmq__evaluation_yes(e, 0, RELMQ__OWN, e->snapshot->broker.why);
 }

@@ -27,7 +27,7 @@ void relmq__find_policy_missing(relmq__evaluation *e)
 	const relmq__policy_check *check = &e->queue->policies;
 
 	if (check->state == RELMQ__POLICY_MISSING)
-		relmq__evaluation_yes(e, 0, "%s", check->text);
+		relmq__evaluation_yes(e, 0, RELMQ__OWN, check->text);
 	else if (!has_api(e->snapshot))
 		say_unchecked(e);
 	else if (check->state == RELMQ__POLICY_NOT_KNOWN)
@@ -39,9 +39,9 @@ void relmq__find_queue_differs(relmq__evaluation *e)
 	const relmq__policy_check *check = &e->queue->policies;
 
 	if (check->other_flaw[0] != '\0')
-		relmq__evaluation_yes(e, 0, "%s", check->other_flaw);
+		relmq__evaluation_yes(e, 0, RELMQ__OWN, check->other_flaw);
 	else if (e->queue->refused_declaration[0] != '\0')
-		relmq__evaluation_yes(e, 0, "%s", e->queue->refused_declaration);
+		relmq__evaluation_yes(e, 0, RELMQ__OWN, e->queue->refused_declaration);
 	else if (!has_api(e->snapshot))
 		say_unchecked(e);
 	else if (check->state == RELMQ__POLICY_NOT_KNOWN)
@@ -55,7 +55,7 @@ void relmq__find_exchange_differs(relmq__evaluation *e)
 	const relmq__seen_bindings *bindings = &e->queue->bindings;
 
 	if (bindings->flaw[0] != '\0') {
-		relmq__evaluation_yes(e, 0, "%s", bindings->flaw);
+		relmq__evaluation_yes(e, 0, RELMQ__OWN, bindings->flaw);
 	} else if (bindings->expected && !bindings->part.known) {
 		relmq__evaluation_not_known(e, bindings->part.why);
 	}
@@ -64,7 +64,7 @@ void relmq__find_exchange_differs(relmq__evaluation *e)
 static void say_flaw(void *evaluation, relmq__flaw kind, const char *text)
 {
 	(void) kind;
-	relmq__evaluation_yes(evaluation, 0, "%s", text);
+	relmq__evaluation_yes(evaluation, 0, RELMQ__OWN, text);
 }
 
 void relmq__find_broker_unfit(relmq__evaluation *e)
@@ -81,7 +81,7 @@ void relmq__find_database_unfit(relmq__evaluation *e)
 	const relmq__snapshot *s = e->snapshot;
 
 	if (s->durability.unfit[0] != '\0')
-		relmq__evaluation_yes(e, 0, "%s", s->durability.unfit);
+		relmq__evaluation_yes(e, 0, RELMQ__OWN, s->durability.unfit);
 	else if (!s->durability.part.known)
 		relmq__evaluation_not_known(e, s->durability.part.why);
 }

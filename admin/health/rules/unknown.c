@@ -58,6 +58,6 @@ void relmq__find_cannot_check(relmq__evaluation *e)
 	if (count > 1)
 		(void) snprintf(more, sizeof(more), ", and %zu more", count - 1);
 	e->has_lasted = true;
-	relmq__evaluation_yes(e, s->unread_since_us, "%s%s%s%s; %s", first->name, first->subject[0] != '\0' ? " " : "",
-	    first->subject, more, first->sentence);
+	relmq__evaluation_yes(e, s->unread_since_us, "%s%s%s%s; " RELMQ__OWN, first->name,
+	    first->subject[0] != '\0' ? " " : "", first->subject, more, first->sentence);
 }

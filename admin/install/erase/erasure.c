@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/sentence.h"
 #include "db/purger.h"
 #include "mq/fields.h"
 #include "mq/topology.h"
@@ -114,10 +115,12 @@ void relmq__erasure_check_saga(relmq__erasure *e, relmq__msg *msg)
 	const char *id = relmq__msg_header_text(msg, RELMQ__SAGA_H_ID);
 	if (id != NULL && relmq__msg_header(msg, RELMQ__SAGA_H_STEP) != NULL && !is_of_saga(e, msg) &&
 	    e->failure.code == RELMQ_OK)
-		e->failure.code = relmq__fail(&e->failure, RELMQ_EINVAL, 0,
-		    "saga %s of another database may be open, because one of its messages waits or is parked here:"
-		    " let it end, or park and drop that message",
-		    id);
+		e->failure.code = relmq__fail(&e->failure, RELMQ_EINVAL, 0, "%s",
+		    relmq__sentence_of(
+		        "saga %s of another database may be open, because one of its messages waits or is parked here:"
+		        " let it end, or park and drop that message",
+		        id)
+		        .text);
 }
 
 void relmq__erasure_note_reason(relmq__erasure *e, const char *reason)

@@ -6,6 +6,7 @@
 #include "admin/install/erase/erasure.h"
 #include "base/error.h"
 #include "base/failpoint.h"
+#include "base/sentence.h"
 #include "program/proposal.h"
 #include "records/saga/transitions.h"
 
@@ -39,9 +40,11 @@ relmq_code relmq__erase_find_sagas(relmq__erasure *e, relmq__error *err)
 
 	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(e->sagas)) != NULL;) {
 		if (relmq__field_number(row[IS_OVER]) == 0)
-			return relmq__fail(err, RELMQ_EINVAL, 0,
-			    "saga %s (%s) of this key is open: let it end, or see `relmq saga show%s`", row[ID],
-			    row[NAME], relmq__shell_last(row[ID]).text);
+			return relmq__fail(err, RELMQ_EINVAL, 0, "%s",
+			    relmq__sentence_of(
+			        "saga %s (%s) of this key is open: let it end, or see `relmq saga show%s`", row[ID],
+			        row[NAME], relmq__shell_last(row[ID]).text)
+			        .text);
 
 		relmq__scope_note(e, queue_of_saga(e, row[NAME]));
 		(void) relmq__erasure_note(e, &e->saga_keys, relmq__hash(row[KEY], strlen(row[KEY])));
@@ -111,8 +114,10 @@ static relmq_code erase_saga(relmq__erasure *e, MYSQL_ROW saga, bool *has_data, 
 	*has_data = erase_texts(history) || *has_data || (row != NULL && row[2] == NULL);
 
 	if (row != NULL && (progress == NULL || history == NULL))
-		code = relmq__fail(err, RELMQ_EINVAL, 0,
-		    "the row of saga %s (%s) in message_saga is damaged: delete it", saga[ID], saga[NAME]);
+		code = relmq__fail(err, RELMQ_EINVAL, 0, "%s",
+		    relmq__sentence_of(
+		        "the row of saga %s (%s) in message_saga is damaged: delete it", saga[ID], saga[NAME])
+		        .text);
 	else if (*has_data && e->changes)
 		code = write_saga(e, saga, progress, history, err);
 

@@ -9,6 +9,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/minmax.h"
+#include "base/sentence.h"
 #include "mq/topology.h"
 #include "program/action.h"
 #include "program/program.h"
@@ -105,11 +106,13 @@ static int tell_end(const job *j, const relmq__pause_progress *p, int64_t subscr
 {
 	const relmq__report *r = p->first;
 	if (p->going > 0)
-		return relmq__program_fail(
-		    "queue pause: %zu consumer(s) have not stopped yet, such as process %lld on %s%s%s; the pause holds:"
-		    " run this command again to wait longer",
-		    p->going, (long long) r->pid, r->host, r->longest_ms > 0 ? ", which has message " : "",
-		    r->longest_id);
+		return relmq__program_fail("%s",
+		    relmq__sentence_of(
+		        "queue pause: %zu consumer(s) have not stopped yet, such as process %lld on %s%s%s; the pause holds:"
+		        " run this command again to wait longer",
+		        p->going, (long long) r->pid, r->host, r->longest_ms > 0 ? ", which has message " : "",
+		        r->longest_id)
+		        .text);
 	if (subscribers > 0)
 		return relmq__program_fail("queue pause: %s still has a consumer that writes no report; another program"
 		                           " cannot be paused: stop it",

@@ -5,6 +5,7 @@
 #include "admin/messages/waiting/waiting.h"
 #include "base/cell.h"
 #include "base/error.h"
+#include "base/sentence.h"
 #include "program/action.h"
 #include "program/program.h"
 #include "program/proposal.h"
@@ -102,7 +103,9 @@ static void take(void *arg, const relmq__waiter *w)
 	if (j->filter.id_count > 0 && !relmq__idset_add(&j->found, relmq__hash(w->id, w->id_len)))
 		j->chosen.failed = true;
 	if (refusal != NULL && j->filter.id_count > 0)
-		j->failed = relmq__program_fail("message %s %s%s", w->id, refusal, w->holder) != RELMQ__EXIT_OK;
+		j->failed =
+		    relmq__program_fail("%s", relmq__sentence_of("message %s %s%s", w->id, refusal, w->holder).text) !=
+		    RELMQ__EXIT_OK;
 
 	j->more = j->more || (!changes && (int64_t) j->count + 1 == j->filter.limit);
 	if (refusal != NULL || j->more)
@@ -239,8 +242,10 @@ static int sum_up(job *j, relmq_code code)
 
 	for (char *const *id = j->filter.ids; *id != NULL && !j->more; id++)
 		if (!relmq__idset_has(&j->found, relmq__hash(*id, strlen(*id))))
-			j->failed = relmq__program_fail("no waiting message %s matches: relmq trace says where it is",
-			                *id) != RELMQ__EXIT_OK;
+			j->failed =
+			    relmq__program_fail("%s",
+			        relmq__sentence_of("no waiting message %s matches: relmq trace says where it is", *id)
+			            .text) != RELMQ__EXIT_OK;
 
 	if (j->acts && done < count)
 		return relmq__program_fail(

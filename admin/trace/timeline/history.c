@@ -219,10 +219,9 @@ static void note_bound(const scan *s, const char *key)
 	relmq__duration_text(further_ms(age_s), further);
 
 	relmq__trace_add_note(t,
-	    relmq__trace_format(t,
-	        "finished messages and steps were searched back to %s UTC, %s ago, and older ones may be missing;"
-	        " to look further, run `relmq trace --key %s --since %s`",
-	        at, relmq__age_of(age_s).text, relmq__trace_word(t, key, strlen(key)), further));
+	    "finished messages and steps were searched back to %s UTC, %s ago, and older ones may be missing;"
+	    " to look further, run `relmq trace --key %s --since %s`",
+	    at, relmq__age_of(age_s).text, relmq__trace_word(t, key, strlen(key)), further);
 }
 
 /* --- the search ------------------------------------------------------------------------------ */

@@ -52,8 +52,7 @@ static void choose_places(relmq__traced *traced, const relmq__trace_id *id)
 
 static void note_missing(relmq__traced *traced)
 {
-	relmq__trace_add_note(
-	    traced->trace, TEXT("the audit has found %s missing at queue %s", traced->id, text(traced, 1)));
+	relmq__trace_add_note(traced->trace, "the audit has found %s missing at queue %s", traced->id, text(traced, 1));
 }
 
 /* An event may be done at one subscriber, and lost at another, which then has no row of it. */

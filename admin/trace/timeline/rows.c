@@ -52,7 +52,7 @@ void relmq__trace_offer(
 
 	const char *queue = relmq__trace_printable(traced->trace, queue_of(traced), strlen(queue_of(traced)));
 	const relmq__trace_state offered = { traced->id, traced->consumer, state, what, command, "", NULL, queue,
-		traced->duplicate_of, is };
+		traced->duplicate_of, .is = is };
 	traced->offers[traced->offer_count++] = (struct offer){ offered, i };
 }
 

@@ -87,9 +87,11 @@ static void propose_retry(const relmq__traced *traced, const char *what)
 	relmq__bindings_free(&bindings);
 
 	const char *cause = relmq__trace_take(traced->trace, &why);
-	add_state(traced, is, state, TEXT("%s; %s", what, relmq__trace_printable(traced->trace, cause, strlen(cause))),
-	    command.len > 0 ? relmq__trace_take(traced->trace, &command)
-	                    : TEXT("relmq outbox show %s", text(traced, O_ROW)));
+	const char *helps = command.len > 0 ? relmq__trace_take(traced->trace, &command)
+	                                    : TEXT("relmq outbox show %s", text(traced, O_ROW));
+	relmq__trace_add_state(traced->trace,
+	    &(relmq__trace_state){ traced->id, "", state, what, helps, .saga = "", .is = is,
+	        .advice = relmq__trace_printable(traced->trace, cause, strlen(cause)) });
 }
 
 static void read_outbox_row(relmq__traced *traced)

@@ -149,7 +149,7 @@ void relmq__trace_saga(relmq__trace *t, const relmq__seen_saga *saga)
 	const char *id = printable(t, saga->id), *name = printable(t, saga->name);
 
 	if (!json_is_array(saga->history))
-		relmq__trace_add_note(t, TEXT("the history of saga %s, id %s is damaged", name, id));
+		relmq__trace_add_note(t, "the history of saga %s, id %s is damaged", name, id);
 
 	for (size_t i = 0; i < json_array_size(saga->history); i++) {
 		const json_t *entry = json_array_get(saga->history, i);

@@ -123,8 +123,7 @@ static void add_answer(relmq__trace *t, const relmq__service_answer *a)
 	const char *service = relmq__trace_printable(t, a->service->name, strlen(a->service->name));
 
 	if (a->json == NULL)
-		relmq__trace_add_note(
-		    t, relmq__trace_format(t, "not known: service %s %s", service, sentence_of(t, a->why)));
+		relmq__trace_add_note(t, "not known: service %s %s", service, sentence_of(t, a->why));
 	t->more = t->more || relmq__answer_is(a->json, "more");
 
 	for (size_t i = 0; (item = relmq__answer_item(a->json, "events", i)) != NULL; i++)
@@ -132,8 +131,7 @@ static void add_answer(relmq__trace *t, const relmq__service_answer *a)
 	for (size_t i = 0; (item = relmq__answer_item(a->json, "now", i)) != NULL; i++)
 		add_place(t, item, service);
 	for (size_t i = 0; json_is_string(item = relmq__answer_item(a->json, "notes", i)); i++)
-		relmq__trace_add_note(
-		    t, relmq__trace_format(t, "service %s: %s", service, sentence_of(t, json_string_value(item))));
+		relmq__trace_add_note(t, "service %s: %s", service, sentence_of(t, json_string_value(item)));
 }
 
 /* "unknown" and "sent" say only that one database knows no more. */

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/sentence.h"
 #include "base/utf8.h"
 #include "program/proposal.h"
 #include "program/table.h"
@@ -89,10 +90,11 @@ bool relmq__trace_asks_status(const char *command)
 	return strncmp(command, RELMQ__TRACE_ASK_STATUS, strlen(RELMQ__TRACE_ASK_STATUS)) == 0;
 }
 
-static const char *sentence(relmq__trace *t, const char *text)
+/* Frees `made`. */
+static const char *complete_sentence(relmq__trace *t, relmq__buf *made)
 {
 	relmq__buf out = { 0 };
-	relmq__proposal_sentence(&out, text);
+	relmq__proposal_sentence(&out, relmq__trace_take(t, made));
 	return relmq__trace_take(t, &out);
 }
 
@@ -145,17 +147,29 @@ void relmq__trace_add_state(relmq__trace *t, const relmq__trace_state *state)
 	t->states = states;
 
 	if (state->service == NULL) {
-		added->text = sentence(t, state->text);
+		relmq__buf text = { 0 };
+		relmq__sentence_add(&text, "%s", state->text);
+		if (state->advice != NULL)
+			relmq__buf_addf(&text, "; %s", state->advice);
+
+		added->text = complete_sentence(t, &text);
 		added->command = relmq__trace_command(t, state->command);
 	}
 }
 
-void relmq__trace_add_note(relmq__trace *t, const char *note)
+void relmq__trace_add_note(relmq__trace *t, const char *fmt, ...)
 {
 	const char **notes = grow(t, t->notes, t->note_count, sizeof(*notes));
 	if (notes == NULL)
 		return;
-	notes[t->note_count++] = sentence(t, note);
+
+	relmq__buf note = { 0 };
+	va_list args;
+	va_start(args, fmt);
+	relmq__sentence_vadd(&note, fmt, args);
+	va_end(args);
+
+	notes[t->note_count++] = complete_sentence(t, &note);
 	t->notes = notes;
 }
 

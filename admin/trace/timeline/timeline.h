@@ -69,6 +69,7 @@ typedef struct relmq__trace_state {
 	const char *queue;        /* in which the message is parked or waits; NULL or "": not known */
 	const char *duplicate_of; /* in the state "duplicate": the message that came first, or ""; otherwise NULL */
 	relmq__message_state is;  /* what `state` words; UNKNOWN for a saga, and at another service */
+	const char *advice; /* a sentence of base/sentence.h, which the added state has at the end of `text`; or NULL */
 } relmq__trace_state;
 
 typedef struct relmq__trace {
@@ -109,8 +110,10 @@ void relmq__trace_begin_line(const relmq__trace_event *e, int width);
 
 /** Keeps the events in the order of their times. */
 void relmq__trace_add_event(relmq__trace *t, const relmq__trace_event *event);
-/** Names this process's configuration in the commands of a place of this database. */
+/** The state's text quotes users' texts, so no command in it is advice. For a place of this database, `advice` is
+ *  appended to the text, and this process's configuration is named in it and in the command. */
 void relmq__trace_add_state(relmq__trace *t, const relmq__trace_state *state);
-void relmq__trace_add_note(relmq__trace *t, const char *note);
+/** `fmt` is a format of base/sentence.h. */
+void relmq__trace_add_note(relmq__trace *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
 #endif

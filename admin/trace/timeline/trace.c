@@ -110,12 +110,10 @@ static void add_notes(const relmq__trace_search *s, bool by_key)
 		    t, "steps were not searched, because message_step cannot be read: grant SELECT on it");
 
 	if (s->has_more_steps)
-		relmq__trace_add_note(
-		    t, relmq__trace_format(t, "only %zu steps are shown: trace one id or entity", t->step_count));
+		relmq__trace_add_note(t, "only %zu steps are shown: trace one id or entity", t->step_count);
 	if (t->more)
-		relmq__trace_add_note(t,
-		    relmq__trace_format(t, "only %zu messages are shown: trace one id%s", t->message_count,
-		        by_key ? "" : ", or a longer prefix"));
+		relmq__trace_add_note(t, "only %zu messages are shown: trace one id%s", t->message_count,
+		    by_key ? "" : ", or a longer prefix");
 }
 
 /* No table says in which queue a message lies, so each paused queue gets a note. */
@@ -123,9 +121,8 @@ static void add_pauses(relmq__trace *t, const relmq__queue_rows *rows)
 {
 	for (const relmq__queue_row *q = rows->all; q < rows->all + rows->count; q++)
 		if (q->pause.since_us != 0)
-			relmq__trace_add_note(t,
-			    relmq__trace_format(t, "queue %s is paused by hand, and its messages wait",
-			        relmq__trace_printable(t, q->queue, strlen(q->queue))));
+			relmq__trace_add_note(t, "queue %s is paused by hand, and its messages wait",
+			    relmq__trace_printable(t, q->queue, strlen(q->queue)));
 }
 
 static relmq_code read_trace(relmq__trace *t, relmq__db *db, const relmq__settings *s, const char *what, bool by_key,
@@ -184,14 +181,12 @@ static relmq_code count_queue(relmq__trace *t, relmq__conn *c, const char *queue
 		return code;
 
 	if (code != RELMQ_OK && err->native == RELMQ__QUEUE_DOWN)
-		relmq__trace_add_note(
-		    t, relmq__trace_format(t, "queue %s is down, so its messages are not known", name));
+		relmq__trace_add_note(t, "queue %s is down, so its messages are not known", name);
 	else if (code != RELMQ_OK && is_work)
-		relmq__trace_add_note(t, relmq__trace_format(t, "queue %s does not exist", name));
+		relmq__trace_add_note(t, "queue %s does not exist", name);
 	if (code == RELMQ_OK && (is_work || info.ready > 0))
-		relmq__trace_add_note(t,
-		    relmq__trace_format(t, "queue %s reports %u ready message(s)%s", name, info.ready,
-		        is_work && info.consumers == 0 ? " and no consumer" : ""));
+		relmq__trace_add_note(t, "queue %s reports %u ready message(s)%s", name, info.ready,
+		    is_work && info.consumers == 0 ? " and no consumer" : "");
 	return RELMQ_OK;
 }
 
@@ -222,8 +217,7 @@ void relmq__trace_count_queues(relmq__trace *t, const relmq__settings *s)
 		code = count_ladder(t, &conn, &s->dlx.queues[i], &err);
 
 	if (code != RELMQ_OK)
-		relmq__trace_add_note(t,
-		    relmq__trace_format(
-		        t, "the queues cannot be counted: %s", relmq__trace_printable(t, err.text, strlen(err.text))));
+		relmq__trace_add_note(
+		    t, "the queues cannot be counted: %s", relmq__trace_printable(t, err.text, strlen(err.text)));
 	relmq__conn_close(&conn, code == RELMQ_OK);
 }

@@ -12,6 +12,7 @@
 #include "mq/table.h"
 #include "outbox/edit.h"
 #include "records/message/replay.h"
+#include "json/text.h"
 
 enum { SHORTSTR_MAX = 255, PRIORITY_MAX = 255 };
 
@@ -148,7 +149,7 @@ static bool set_properties(const draft *d, relmq__column text)
 	json_t *root = json_loadb(text.data, text.len, JSON_REJECT_DUPLICATES, &where);
 	if (!json_is_object(root)) {
 		json_decref(root);
-		return refuse(d, "properties: not a JSON object: ", where.text);
+		return refuse(d, "properties: not a JSON object: ", relmq__json_mistake(&where));
 	}
 
 	json_object_foreach (root, name, value) {

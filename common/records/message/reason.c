@@ -1,11 +1,8 @@
-/* records/message/reason.c - reduces a reason to the words that its group shares. */
+/* records/message/reason.c - reduces a reason to the words that its group shares, or to its kind. */
 #include "records/message/reason.h"
 
 #include <stdio.h>
 #include <string.h>
-
-#include "base/fit.h"
-#include "base/log_json.h"
 
 enum { CODE_DIGITS = 4 };
 
@@ -50,20 +47,71 @@ static size_t fitting(const char *text, const char *form)
 	return at;
 }
 
-const char *relmq__reason_logged(const char *reason)
-{
-	static const char *const kinds[] = { "HTTP # from the proxy", "HTTP #", "the client certificate expired",
-		"statement #: error #", "statement # changed no row", "statement #", "payload is not JSON",
-		"no statements for type", "the message has no message_id", "the handler gave no answer",
-		"the handler's answer makes no sense", "the handler wrote what is no answer",
-		"the handler ended with exit status #", "the consumer ended # times" };
-	static _Thread_local char logged[80];
-	size_t len = 0;
-	if (!relmq__log_is_json() || reason[0] == '\0')
-		return reason;
+/* The beginnings of the reasons that relmq words itself, the longer of two first. A handler can choose any reason, so
+ * nothing but these words and their short numbers is ever passed on. */
+static const char *const kinds[] = {
+	"HTTP # from the proxy",
+	"HTTP #",
+	"the client certificate expired",
+	"the service ended while it had this message",
+	"statement #: error #",
+	"statement # changed no row",
+	"statement #",
+	"error #",
+	"payload is not JSON",
+	"no statements for type",
+	"the message has no message_id",
+	"the message has no key",
+	"the message has no value for once_per",
+	"the handler gave no answer",
+	"the handler's answer makes no sense",
+	"the handler wrote what is no answer",
+	"the handler ended with exit status #",
+	"the handler has ended the transaction",
+	"the handler left its session unusable",
+	"handler ended the transaction it was given",
+	"handler returned no verdict",
+	"the consumer ended # times",
+	"its outgoing messages cannot be written",
+	"its replay is refused",
+	"its key cannot be held",
+	"conflict",
+	"expired",
+	"parked by hand",
+};
 
+static bool begins(const char *text, const char *lead)
+{
+	return strncmp(text, lead, strlen(lead)) == 0;
+}
+
+relmq__reason_kind relmq__reason_kind_of(const char *reason)
+{
+	relmq__reason_kind kind = { "" };
+	const char *colon = strstr(reason, ": ");
+	if (colon != NULL && begins(reason, "queue ")) /* the reason of a queue's pause */
+		reason = colon + strlen(": ");
+
+	size_t len = 0;
 	for (size_t i = 0; len == 0 && i < sizeof(kinds) / sizeof(kinds[0]); i++)
 		len = fitting(reason, kinds[i]);
-	(void) relmq__fit_text(logged, sizeof(logged), "%.*s%ssee relmq trace", (int) len, reason, len > 0 ? "; " : "");
+
+	if (begins(reason, "http://") || begins(reason, "https://"))
+		(void) snprintf(kind.text, sizeof(kind.text), "no answer over HTTP");
+	else if (begins(reason, "has failed for longer than "))
+		(void) snprintf(kind.text, sizeof(kind.text), "outage_limit is over");
+	else
+		(void) snprintf(kind.text, sizeof(kind.text), "%.*s", (int) len, reason);
+	return kind;
+}
+
+const char *relmq__reason_logged(const char *reason)
+{
+	static _Thread_local char logged[sizeof(relmq__reason_kind) + 32];
+	if (reason[0] == '\0')
+		return reason;
+
+	relmq__reason_kind kind = relmq__reason_kind_of(reason);
+	(void) snprintf(logged, sizeof(logged), "%s%ssee relmq trace", kind.text, kind.text[0] != '\0' ? "; " : "");
 	return logged;
 }

@@ -8,14 +8,12 @@
 #include "base/error.h"
 #include "base/hash.h"
 #include "base/log.h"
-#include "base/log_json.h"
 #include "base/minmax.h"
 #include "child/child.h"
 #include "consumer/handlers/exec/protocol.h"
 #include "consumer/handlers/factory.h"
 
 enum {
-	FAULT_SHOWN = 110,
 	EXIT_MS = 1000,           /* time for the child to exit after closing its stdout */
 	STOP_MS = 2000,           /* time for the child to exit after its stdin was closed */
 	RESTART_RETRIES = 5,      /* answers "retry" without a "done", after which a child is restarted */
@@ -48,14 +46,11 @@ static void end_child(program *p, const char *then)
 	relmq__protocol *protocol = &p->protocol;
 	relmq__child_end(&p->child, protocol->silent ? EXIT_MS : 0, protocol->calls->tick, protocol->calls->arg, how);
 
-	int shown = protocol->fault[0] != '\0' && relmq__log_quotable(protocol->fault) < FAULT_SHOWN
-	    ? relmq__log_quotable(protocol->fault)
-	    : FAULT_SHOWN;
-
 	if (protocol->fault[0] == '\0')
 		(void) snprintf(protocol->fault, sizeof(protocol->fault), "%s",
 		    strcmp(how, RELMQ__CHILD_WAS_ENDED) == 0 ? "closed its output" : how);
 
+	int shown = (int) strcspn(protocol->fault, ":"); /* what the program wrote follows, and may quote a payload */
 	int kind = (int) relmq__hash(protocol->fault, strlen(protocol->fault));
 	relmq__calls_pause(protocol->calls, kind, "queue %s: the handler %.*s%s", protocol->calls->queue->queue, shown,
 	    protocol->fault, then);

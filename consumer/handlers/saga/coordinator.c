@@ -8,7 +8,6 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
-#include "base/log_json.h"
 #include "consumer/handlers/factory.h"
 #include "consumer/handlers/saga/parts.h"
 #include "records/queues/queue_row.h"
@@ -135,8 +134,9 @@ static relmq_verdict apply(const coordinator *c, relmq__saga *s, relmq_delivery 
 	relmq__context_log(d->msg, d->queue);
 	if (awaited && (was_done || s->state == RELMQ__SAGA_STUCK)) {
 		const char *why = relmq__saga_text(s->progress, was_done ? "cause" : "stuck");
+		int shown = (int) strcspn(why, ":"); /* a participant's reason follows, and may quote a payload */
 		LOG_WARN("saga", "%s %s %s: %.*s; see relmq saga show", s->name, s->id,
-		    was_done ? "was DONE, and is undone" : "is STUCK", relmq__log_quotable(why), why);
+		    was_done ? "was DONE, and is undone" : "is STUCK", shown, why);
 	}
 	if (!awaited && !relmq__saga_is_timeout(event))
 		LOG_INFO("saga", "%s %s is %s and does not await message %s (%s): ignored", s->name, s->id,

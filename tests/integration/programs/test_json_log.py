@@ -1,4 +1,4 @@
-"""log.format json: every line of a daemon is an object, and none has a secret or a planted value of a payload."""
+"""No log and no alert has a secret or a planted value of a payload. With log.format json, every line is an object."""
 
 import http.server
 import json
@@ -88,3 +88,42 @@ class JsonLog(Relayed):
             process = self.start("relmq", "serve", config=LOG | {"serve": {"port": taken.getsockname()[1]}})
             self.assertNotEqual(process.wait(SOON_S), 0)
         self.assertEqual(self.lines(process.log())[-1]["level"], "error")
+
+
+class TextLog(Relayed):
+    with_relay = False
+
+    def test_the_text_log_and_the_alerts_have_only_the_kind_of_a_reason(self):
+        self.sql("CREATE TABLE cards (card VARCHAR(20) PRIMARY KEY); INSERT INTO cards VALUES ('PLANTED')")
+        url = self.http_server(Echo).url
+        handlers = {"sql": {"kind": "sql", "statements": ["INSERT INTO cards VALUES (:payload.card)"]},
+                    "exec": {"kind": "exec", "command": ["sh", "-c", REJECTS]},
+                    "babble": {"kind": "exec", "command": ["sh", "-c", BABBLES]},
+                    "rejects": {"kind": "http", "url": f"{url}/422"},
+                    "refuses": {"kind": "http", "url": f"{url}/401"}}
+        queues = [{"queue": name, "key_from": "payload.card", "tiers": ["1h"], "on_park": "hold_key",
+                   "handler": handler} for name, handler in handlers.items()]
+        chat = self.folder / "chat"
+        chat.touch()
+        self.configure(log={"level": "debug"}, consumer={"report_interval": "100ms", "queues": queues},
+                       serve={"port": 0, "cache": "0s"},
+                       alerts={"interval": "100ms", "after": "0s", "keys_held": "1s",
+                               "command": ["sh", "-c", f"cat >> {chat}"]})
+        self.call("relmq-test-declare")
+        process = self.start("relmq", "run")
+        for queue in handlers:
+            self.sql("INSERT INTO message_outbox (routing_key, msg_id, payload) VALUES (%s, %s, " + PAYLOAD + ")",
+                     queue, f"m-{queue}")
+        self.sql("INSERT INTO message_outbox (routing_key, headers, payload) VALUES ('sql', %s, '')",
+                 '{"token": "x", "token": "PLANTED"}')
+        told = ("(statement 1: error 1062)", "(HTTP 422)", "(HTTP 401)", "a key waits for message m-babble",
+                "parked:exec", "rows-abandoned")
+        self.until(lambda: [text for text in told if text not in chat.read_text()], [])
+        self.assertIn("has the details", chat.read_text())
+        status = self.call("relmq", "status", "--problems", status=1)
+        self.stop(process)
+
+        self.assertIn("HTTP 422; see relmq trace", process.log())
+        self.assertNotIn("PLANTED", process.log() + chat.read_text() + self.call("relmq", "status", "--history", "1h"))
+        for text in "Duplicate entry 'PLANTED'", 'HTTP 422: {"card": "PLANTED"}', "key PLANTED waits":
+            self.assertIn(text, status)

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/code_span.h"
+#include "base/sentence.h"
 #include "program/proposal.h"
 
 static void expect(void (*write)(relmq__buf *, const char *), const char *text, const char *expected)
@@ -35,10 +35,7 @@ Test(proposal, each_program_of_relmq_gets_the_configuration_before_its_operands)
 
 static void quote_outside_text(relmq__buf *out, const char *text)
 {
-	char copy[200];
-	(void) snprintf(copy, sizeof(copy), "%s", text);
-	relmq__code_unmark_commands(copy);
-	relmq__proposal_sentence(out, copy);
+	relmq__proposal_sentence(out, relmq__sentence_of("%s", text).text);
 }
 
 Test(proposal, a_text_from_outside_proposes_nothing)
@@ -48,6 +45,19 @@ Test(proposal, a_text_from_outside_proposes_nothing)
 	expect(quote_outside_text, "`relmq-consumer`, (`select 1`)", "'relmq-consumer', ('select 1')");
 	expect(quote_outside_text, "`relmq a ' `relmq b` '`", "'relmq a ' 'relmq b' ''");
 	expect(quote_outside_text, "table `shop`.`t` is gone", "table `shop`.`t` is gone");
+	expect(quote_outside_text, "`a``relmq b` x\n`relmq c`", "'a''relmq b' x\n'relmq c'");
+}
+
+Test(proposal, only_the_format_and_own_words_mark_code)
+{
+	cr_expect_eq(
+	    strcmp(relmq__sentence_of("key %s waits for %.*s", "`relmq a", 2, "b`c").text, "key 'relmq a waits for b`"),
+	    0);
+	cr_expect_eq(strcmp(relmq__sentence_of("%d%% of %s: `relmq trace %s`; " RELMQ__OWN, 5, "<`a b`>  `c d`",
+	                        "' `x y`'", "`relmq b`")
+	                        .text,
+	                 "5% of <'a b'>  'c d': `relmq trace ' `x y`'`; `relmq b`"),
+	    0);
 }
 
 Test(proposal, a_word_names_no_other_value)

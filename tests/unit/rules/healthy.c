@@ -178,7 +178,7 @@ relmq__findings apply_rules_after(void (*change)(void))
 		cr_assert_eq(json_object_set_new(the.relays[0].report, "without_broker", json_true()), 0);
 	if (change != NULL)
 		change();
-	cr_assert(relmq__findings_make(s, &all));
+	cr_assert(the.for_alerts ? relmq__findings_make_for_alerts(s, &all) : relmq__findings_make(s, &all));
 	json_decref(the.relays[0].report);
 	json_decref(the.relays[1].report);
 	return all;

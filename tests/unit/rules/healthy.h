@@ -27,6 +27,7 @@ enum { SECOND = 1000, MINUTE = 60 * SECOND, HOUR = 60 * MINUTE, DAY = 24 * HOUR 
 
 typedef struct facts {
 	const char *subject; /* that the cases ask about; NULL: that of the RULE */
+	bool for_alerts;
 	relmq__settings settings;
 	relmq__consumer_queue consumer;
 	relmq__dlx_queue ladder;

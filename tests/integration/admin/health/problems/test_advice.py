@@ -74,6 +74,27 @@ class Repairs(Pasting):
         self.paste(self.with_yes(command))
         self.assertEqual(self.parked(), [(QUEUE, "other"), ("orders", ID), ("orders", "other")])
 
+    def test_a_command_in_a_key_or_an_id_is_no_advice(self):
+        planted = "x `relmq uninstall --yes` y"
+        self.configure(consumer={"queues": [{"queue": "orders", "tiers": ["1h"], "handler": {
+            "kind": "exec", "command": ["jq", "-c", "--unbuffered", '{id, verdict: "retry", reason: .key}']}}]},
+            alerts={"keys_held": "1s"})
+        self.relmq("setup")
+        for msg_id, queue in (planted, "orders"), ("second", "orders"), ("third", planted):
+            self.sql("INSERT INTO message_outbox (routing_key, msg_id, business_key, payload) VALUES (%s, %s, %s, '')",
+                     queue, msg_id, planted)
+        self.await_page(self.start("relmq", "run", env={"RELMQ_SERVE_PORT": "0", "RELMQ_SERVE_CACHE": "0s"}))
+
+        def said(*words):
+            done = self.capture("relmq", "--config", "relmq.json", *words, env={"RELMQ_CONFIG": ""}, status=(0, 1))
+            return done.stdout + done.stderr
+
+        self.until(lambda: all(text in said("status") for text in ("waits for message", "knows no queue")))
+        for text in (said("status"), said("trace", "--key", planted), said("waiting", "retry", "second", "--yes"),
+                     said("parked", "replay", planted), self.get("/").text, self.get("/trace?id=second").text):
+            self.assertIn("relmq uninstall --yes", text)
+            self.assertNotRegex(text, "relmq uninstall --yes --config|<code>relmq uninstall")
+
     def test_a_repair_takes_one_message_of_one_queue(self):
         self.repair_one_message()
 
