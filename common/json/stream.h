@@ -10,7 +10,7 @@
 #include "json/text.h"
 
 enum {
-	RELMQ__JSON_PICKED = 4,           /* members that one stream can pick */
+	RELMQ__JSON_PICKED = 5,           /* members that one stream can pick */
 	RELMQ__JSON_PICKED_MAX = 1 << 20, /* bytes of each */
 	RELMQ__JSON_PICKED_NAME_MAX = 64  /* with its quotes, even if each letter is written as an escape */
 };

@@ -26,8 +26,7 @@ static relmq_code say_http(const relmq__handler_settings *h, relmq_delivery *d, 
 	for (const struct curl_slist *line = lines; line != NULL; line = line->next)
 		hidden++;
 
-	if (code == RELMQ_OK &&
-	    (!relmq__http_server(h->url, server) || !relmq__http_headers_of(&lines, d, h->cloudevents_source)))
+	if (code == RELMQ_OK && (!relmq__http_server(h->url, server) || !relmq__http_headers_of(&lines, d, h)))
 		code = relmq__fail_nomem(err);
 
 	if (code == RELMQ_OK)

@@ -13,22 +13,25 @@
 #include "consumer/delivery/saga_answer.h"
 #include "http/client.h"
 #include "mq/encoding.h"
+#include "records/message/inbox.h"
 
 enum {
 	HEADERS_MAX = 256 << 10,
 	JSON_MAX = 64 << 20,
-	REST_MAX = 1 << 20,   /* of a body whose JSON has ended, or has not begun */
-	DRAIN_MAX = 64 << 10, /* of an unneeded body: discarding this many bytes is cheaper than a new connection */
-	KEPT_MAX = 4 << 10    /* of the body's buffer, kept between two answers */
+	REST_MAX = 1 << 20,    /* of a body whose JSON has ended, or has not begun */
+	DRAIN_MAX = 64 << 10,  /* of an unneeded body: discarding this many bytes is cheaper than a new connection */
+	FAILURE_MAX = 8 << 10, /* of a failure's body, which may be JSON with an escape for each letter of a reason */
+	KEPT_MAX = 4 << 10     /* of the body's buffer, kept between two answers */
 };
 
-enum { EMIT, EMITS, REPLY, VERDICT };
+enum { EMIT, EMITS, REPLY, VERDICT, INBOX_ID };
 
 static const relmq__http_body unread = {
 	.members.members = { [EMIT].name = "emit",
 	    [EMITS].name = "emits",
 	    [REPLY].name = "reply",
-	    [VERDICT].name = "verdict" },
+	    [VERDICT].name = "verdict",
+	    [INBOX_ID].name = "inbox_id" },
 	.wrapper.max = REST_MAX,
 };
 
@@ -140,7 +143,7 @@ static bool is_page(const relmq__http_body *b)
 
 static bool has_member(const relmq__json_stream *s)
 {
-	for (size_t i = 0; i < RELMQ__JSON_PICKED; i++)
+	for (size_t i = EMIT; i <= VERDICT; i++)
 		if (s->members[i].value.len > 0)
 			return true;
 	return false;
@@ -169,6 +172,11 @@ static void read_piece(relmq__http_body *b, bool is_json_type, const char *bytes
 		if (strchr(" \t\r\n\"\xef\xbb\xbf", bytes[i]) == NULL) /* also a byte order mark, and NUL */
 			b->head[len++] = bytes[i];
 
+	size_t quoted = relmq__min(n, sizeof(b->quoted) - b->quoted_len);
+	if (quoted > 0)
+		memcpy(b->quoted + b->quoted_len, bytes, quoted);
+	b->quoted_len += quoted;
+
 	keep_wrapper(b, bytes, n);
 	if (is_json_type || is_page(b)) {
 		relmq__json_stream_read(&b->members, bytes, n);
@@ -190,7 +198,7 @@ bool relmq__http_answer_body(relmq__http_answer *a, const char *bytes, size_t n)
 {
 	size_t read_max = DRAIN_MAX;
 	if (!is_good(a)) {
-		relmq__buf_add(&a->body, bytes, relmq__min(n, RELMQ__REASON_MAX - a->body.len));
+		relmq__buf_add(&a->body, bytes, relmq__min(n, FAILURE_MAX - a->body.len));
 	} else if (is_compressed(a)) {
 		relmq__buf_add(&a->body, bytes, n);
 		read_max = RELMQ__DECOMPRESSED_MAX;
@@ -265,18 +273,18 @@ bool relmq__http_answer_is_whole(const relmq__http_answer *a, bool emits)
 
 /* --- judging ---------------------------------------------------------------------------------- */
 
-/* Copies the body as valid UTF-8, without trailing white space. */
-static void copy_trimmed(const relmq__buf *body, char *out, size_t size)
+/* Copies `n` bytes as valid UTF-8, without trailing white space. */
+static void copy_trimmed(const char *bytes, size_t n, char *out, size_t size)
 {
-	size_t len = 0, n = body->len;
+	size_t len = 0;
 
-	while (n > 0 && strchr("\r\n \t", body->data[n - 1]) != NULL)
+	while (n > 0 && strchr("\r\n \t", bytes[n - 1]) != NULL)
 		n--;
 
 	for (size_t i = 0; i < n;) {
-		size_t width = relmq__utf8_width(body->data + i, n - i);
-		bool is_text = width > 0 && body->data[i] != '\0';
-		const char *from = is_text ? body->data + i : "\xef\xbf\xbd"; /* U+FFFD */
+		size_t width = relmq__utf8_width(bytes + i, n - i);
+		bool is_text = width > 0 && bytes[i] != '\0';
+		const char *from = is_text ? bytes + i : "\xef\xbf\xbd"; /* U+FFFD */
 		size_t add = is_text ? width : 3;
 		if (len + add >= size)
 			break;
@@ -289,12 +297,31 @@ static void copy_trimmed(const relmq__buf *body, char *out, size_t size)
 	out[len] = '\0';
 }
 
+/* The body of a failure as JSON, or NULL. */
+static json_t *parse_failure(const relmq__http_answer *a)
+{
+	return a->body.len > 0 ? json_loadb(a->body.data, a->body.len, JSON_ALLOW_NUL, NULL) : NULL;
+}
+
+/* Copies the member `reason` if the body is a verdict, and otherwise the body's beginning. */
+static void quote_failure(const relmq__http_answer *a, char *out, size_t size)
+{
+	json_t *failure = parse_failure(a);
+	const json_t *reason = json_object_get(failure, "reason");
+
+	if (json_object_get(failure, "verdict") != NULL && json_is_string(reason))
+		copy_trimmed(json_string_value(reason), json_string_length(reason), out, size);
+	else
+		copy_trimmed(a->body.data, a->body.len, out, size);
+	json_decref(failure);
+}
+
 static void say(relmq_delivery *d, relmq_verdict verdict, const relmq__http_answer *a)
 {
 	char text[RELMQ__REASON_MAX];
 
 	relmq__delivery_answer(d, verdict);
-	copy_trimmed(&a->body, text, sizeof(text));
+	quote_failure(a, text, sizeof(text));
 
 	if (a->status >= 300 && a->status <= 399)
 		relmq_delivery_reason(d, "HTTP %d: redirects are not followed, and this one leads to %s", a->status,
@@ -464,4 +491,74 @@ void relmq__http_answer_apply(const relmq__http_answer *a, relmq_delivery *d)
 		say(d, RELMQ_RETRY, a);
 		d->handler.retry_after_ms = a->retry_after_ms;
 	}
+}
+
+/* --- the handler's own verdict ---------------------------------------------------------------- */
+
+/* The members `verdict` and `inbox_id` of a 2xx answer as an object, or NULL. */
+static json_t *parse_success(const relmq__http_answer *a)
+{
+	relmq__error ignored;
+	relmq__http_body room;
+	const relmq__json_picked *members = body_of(a, &room, &ignored)->members.members;
+
+	json_t *verdict = NULL, *id = NULL;
+	(void) parse_member(&members[VERDICT], &verdict, &ignored);
+	(void) parse_member(&members[INBOX_ID], &id, &ignored);
+	free_body(&room);
+	return json_pack("{so?so?}", "verdict", verdict, "inbox_id", id);
+}
+
+static bool has_text(const json_t *object, const char *name, const char *text)
+{
+	const json_t *value = json_object_get(object, name);
+	return json_is_string(value) && json_string_length(value) == strlen(text) &&
+	    strcmp(json_string_value(value), text) == 0;
+}
+
+bool relmq__http_answer_has_verdict(const relmq__http_answer *a, const relmq_delivery *d, const char *verdict)
+{
+	char id[RELMQ__INBOX_TEXT_SIZE];
+	amqp_bytes_t raw = relmq__delivery_idempotency_key(d);
+	if (!relmq__inbox_handler_id(id, raw.bytes, raw.len))
+		return false;
+
+	json_t *said = is_good(a) ? parse_success(a) : parse_failure(a);
+	bool has_it = has_text(said, "verdict", verdict) && has_text(said, "inbox_id", id);
+	json_decref(said);
+	return has_it;
+}
+
+/* These statuses never park a message at once, whoever has sent them. */
+static bool concerns_caller_or_route(int status)
+{
+	enum { UNAUTHORIZED = 401, FORBIDDEN = 403, NOT_FOUND = 404, PROXY_UNAUTHORIZED = 407 };
+	return status == UNAUTHORIZED || status == FORBIDDEN || status == NOT_FOUND || status == PROXY_UNAUTHORIZED;
+}
+
+bool relmq__http_answer_distrust(const relmq__http_answer *a, relmq_delivery *d)
+{
+	const char *verdict = is_good(a) ? "done" : "reject";
+	bool parks = is_final_refusal(a->status) && !concerns_caller_or_route(a->status);
+	if ((!is_good(a) && !parks) || relmq__http_answer_has_verdict(a, d, verdict))
+		return false;
+
+	char text[RELMQ__HTTP_QUOTED_MAX];
+	if (is_good(a)) {
+		relmq__error ignored;
+		relmq__http_body room;
+		const relmq__http_body *body = body_of(a, &room, &ignored);
+		copy_trimmed(body->quoted, body->quoted_len, text, sizeof(text));
+		free_body(&room);
+	} else {
+		quote_failure(a, text, sizeof(text));
+	}
+
+	d->traced.http_status = a->status;
+	relmq__delivery_answer(d, RELMQ_RETRY);
+	relmq_delivery_reason(d,
+	    "HTTP %d without the verdict \"%s\" and this message's inbox_id: look for a broken deploy, a wrong url, a "
+	    "proxy's own answer or an outdated wrapper; the body is%s%s",
+	    a->status, verdict, text[0] != '\0' ? ": " : " empty", text);
+	return true;
 }

@@ -6,6 +6,8 @@
  *   408, 409, 425, 429, 5xx  RETRY, not before the time of Retry-After
  *   other 4xx                REJECT
  *   3xx, invalid status      RETRY: the address is wrong, or another service answers there
+ *
+ * With "verdict": "required", DONE and REJECT also need the handler's own word: see relmq__http_answer_distrust().
  */
 #ifndef RELMQ_CONSUMER_HANDLERS_HTTP_ANSWER_H
 #define RELMQ_CONSUMER_HANDLERS_HTTP_ANSWER_H
@@ -14,13 +16,16 @@
 #include "consumer/delivery/delivery.h"
 #include "json/stream.h"
 
-enum { RELMQ__HTTP_LOCATION_SIZE = 256 };
+enum { RELMQ__HTTP_LOCATION_SIZE = 256, RELMQ__HTTP_QUOTED_MAX = 400 };
 
 typedef struct relmq__http_body { /* what is kept of a 2xx answer's body */
 	relmq__json_stream members;
 	char head[16];      /* the first bytes, without blanks and quotes */
 	char first;         /* the first byte that is no blank; NUL: none has come */
 	relmq__buf wrapper; /* the body from that byte on, if it is a JSON string or array that may hold the object */
+
+	char quoted[RELMQ__HTTP_QUOTED_MAX]; /* the first bytes as they are, for a reason */
+	size_t quoted_len;
 } relmq__http_body;
 
 typedef struct relmq__http_answer {
@@ -55,5 +60,12 @@ bool relmq__http_answer_suffices(const relmq__http_answer *a, bool interrupted);
 bool relmq__http_answer_is_whole(const relmq__http_answer *a, bool emits);
 /** Sets d's outcome, reason, emit and retry_after_ms from an answer that is whole, or suffices. */
 void relmq__http_answer_apply(const relmq__http_answer *a, relmq_delivery *d);
+
+/** Whether the handler itself has given this `verdict` on d: the body is a JSON object with that member, and with the
+ *  request's X-Relmq-Inbox-Id as `inbox_id`. Without the id, a cache or an echo of the request could pass for it. */
+bool relmq__http_answer_has_verdict(const relmq__http_answer *a, const relmq_delivery *d, const char *verdict);
+/** True: the status would finish or park d, but the handler's verdict is missing. The outcome is then RETRY, with a
+ *  reason, and the answer must not be applied. */
+bool relmq__http_answer_distrust(const relmq__http_answer *a, relmq_delivery *d);
 
 #endif

@@ -302,9 +302,10 @@ static void add_event(writer *w, const relmq_delivery *d, const char *source)
 
 /* --- all of a message --------------------------------------------------------------------------- */
 
-bool relmq__http_headers_of(struct curl_slist **list, relmq_delivery *d, const char *source)
+bool relmq__http_headers_of(struct curl_slist **list, relmq_delivery *d, const relmq__handler_settings *h)
 {
 	writer w = { .list = list, .ok = true };
+	const char *source = h->cloudevents_source;
 	const amqp_table_t *t = &d->msg->props.headers;
 	char attempt[16];
 	(void) snprintf(attempt, sizeof(attempt), "%u", relmq_delivery_attempt(d));
@@ -323,6 +324,8 @@ bool relmq__http_headers_of(struct curl_slist **list, relmq_delivery *d, const c
 	add(&w, "Idempotency-Key", relmq__delivery_idempotency_key(d));
 	add(&w, "X-Relmq-Id", relmq__delivery_id_bytes(d));
 	add_inbox(&w, d);
+	if (h->verdict == RELMQ__VERDICT_REQUIRED) /* the wrappers serve no consumer that would believe any 2xx */
+		add(&w, "X-Relmq-Verdict", amqp_cstring_bytes("required"));
 
 	add(&w, "X-Relmq-Key", relmq__msg_header_bytes(d->msg, "x-relmq-key"));
 	add(&w, "X-Relmq-Repairs", relmq__msg_header_bytes(d->msg, "x-relmq-repairs"));

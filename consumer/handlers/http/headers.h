@@ -10,11 +10,13 @@
 #include <curl/curl.h>
 
 #include "consumer/delivery/delivery.h"
+#include "settings/values.h"
 
 /** Appends the message's headers to *list, which the caller frees. A Content-Encoding or a CloudEvent attribute that is
- *  in the list already wins. CloudEvent attributes are sent unless `source` is NULL or ""; the body must then be in
- *  memory. False: out of memory. */
-[[nodiscard]] bool relmq__http_headers_of(struct curl_slist **list, relmq_delivery *d, const char *source);
+ *  in the list already wins. If the handler has a cloudevents_source, the body must be in memory. False: out of
+ *  memory. */
+[[nodiscard]] bool relmq__http_headers_of(
+    struct curl_slist **list, relmq_delivery *d, const relmq__handler_settings *h);
 
 /** False: out of memory. */
 bool relmq__http_headers_append(struct curl_slist **list, const char *line);

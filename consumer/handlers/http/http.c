@@ -140,22 +140,29 @@ static relmq__call_end classify_end(const http_worker *w, const relmq__http_requ
 		return may_be_the_message ? broke_off(w->handler, r, result) : found_no_server(w, r, result);
 	}
 
-	relmq__http_answer_apply(&r->answer, r->delivery);
+	bool needs_verdict = w->handler->queue->handler.verdict == RELMQ__VERDICT_REQUIRED;
+	bool is_foreign = needs_verdict && relmq__http_answer_distrust(&r->answer, r->delivery);
+	if (!is_foreign)
+		relmq__http_answer_apply(&r->answer, r->delivery);
 	relmq__code_unmark_commands(r->delivery->reason);
 	r->site->emits = r->site->emits || r->delivery->handler.emit != NULL;
 	note_large_headers(r, result);
 
+	if (status / 100 == 2 && is_foreign) /* the handler is not there, as in an outage */
+		return RELMQ__CALL_FAILED;
 	if (status / 100 == 2 && r->delivery->verdict == RELMQ_REJECT) /* the answer is too large */
 		return RELMQ__CALL_BAD_MESSAGE;
 	if (status == 429 || (status >= 502 && status <= 504)) { /* too many requests, or nothing behind the gateway */
 		obey_retry_after(w, r);
 		return RELMQ__CALL_FAILED;
 	}
+	if (status == UNAUTHORIZED && needs_verdict && relmq__http_answer_has_verdict(&r->answer, r->delivery, "retry"))
+		return RELMQ__CALL_DENIED; /* the handler refuses the token, before it looks at the message */
 	if (status == UNAUTHORIZED || status == FORBIDDEN)
 		return status == FORBIDDEN ? RELMQ__CALL_FORBIDDEN : RELMQ__CALL_UNAUTHORIZED;
 	if (relmq__http_doubt_rejection(r))
 		return RELMQ__CALL_FORBIDDEN;
-	if (status == NOT_FOUND) /* a gateway also answers 404 while it has no route to the service */
+	if (status == NOT_FOUND || is_foreign) /* a gateway also answers 404 while it has no route to the service */
 		return RELMQ__CALL_REFUSED;
 	return status == PROXY_UNAUTHORIZED ? RELMQ__CALL_DENIED : RELMQ__CALL_ANSWERED;
 }

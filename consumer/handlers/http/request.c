@@ -287,7 +287,7 @@ static bool build_headers(relmq__http_request *r)
 	if (ok && fetches)
 		ok = relmq__bodies_fetch(bodies, r->delivery, NULL) == RELMQ_OK;
 	if (ok)
-		ok = relmq__http_headers_of(&r->headers, r->delivery, source);
+		ok = relmq__http_headers_of(&r->headers, r->delivery, &r->site->calls->queue->handler);
 	if (fetches)
 		relmq__bodies_store(bodies, r->delivery);
 	return ok;

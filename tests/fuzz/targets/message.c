@@ -87,7 +87,9 @@ static void check_exec(const relmq_delivery *d)
 static void check_http(relmq_delivery *d)
 {
 	struct curl_slist *list = NULL;
-	FUZZ_CHECK(relmq__http_headers_of(&list, d, "/fuzz"), "no memory");
+	char source[] = "/fuzz";
+	const relmq__handler_settings handler = { .cloudevents_source = source };
+	FUZZ_CHECK(relmq__http_headers_of(&list, d, &handler), "no memory");
 	for (const struct curl_slist *l = list; l != NULL; l = l->next)
 		for (const char *c = l->data; *c != '\0'; c++)
 			FUZZ_CHECK(*c >= ' ' && *c < 0x7f, "%s", l->data);

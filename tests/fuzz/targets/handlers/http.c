@@ -37,7 +37,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (!a.too_much) {
 		relmq__delivery_move(d, RELMQ__DELIVERY_CLAIMED);
 		relmq__delivery_move(d, RELMQ__DELIVERY_IN_CALL);
-		relmq__http_answer_apply(&a, d);
+		if (size % 2 == 0 || !relmq__http_answer_distrust(&a, d)) /* with either choice of handler.verdict */
+			relmq__http_answer_apply(&a, d);
 		fuzz_check_verdict(d);
 	}
 	relmq__http_answer_free(&a);
