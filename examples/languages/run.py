@@ -15,8 +15,7 @@ def tour(shop: Shop) -> None:
     expect(shop, [420, 450, 390])
 
     stage.scene("A call that comes twice takes effect once.")
-    headers = {"Content-Type": "application/json", "X-Relmq-Inbox": "tour", "X-Relmq-Inbox-Id": "message-1",
-               "X-Relmq-Key": "tea"}
+    headers = shop.headers_of("tour", "message-1") | {"X-Relmq-Key": "tea"}
     for _ in range(2):
         status = shop.post("/messages/prices", b'{"item": "tea", "cents": 410}', headers).status
         stage.say("client", f"POST /messages/prices, message-1, tea for 410: {status}")

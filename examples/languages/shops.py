@@ -1,6 +1,7 @@
 """shops.py - starts the shop of any language, with its database, a relay and a consumer."""
 import http.client
 import json
+import secrets
 import socket
 from pathlib import Path
 from typing import NamedTuple
@@ -21,7 +22,7 @@ COMMANDS = {
     "knex": ["node", "{built}/shop.ts"],
     "go": ["{built}/main"],
     "php": [*WITH_WORKERS, "env", "PHP_CLI_SERVER_WORKERS=8", "php", "-d", "display_errors=1",
-            "-d", "display_startup_errors=0", "-S", "127.0.0.1:{port}", "{source}/shop.php"],
+            "-d", "display_startup_errors=1", "-S", "127.0.0.1:{port}", "{source}/shop.php"],
 }
 
 
@@ -37,6 +38,10 @@ class Shop(Service):
     def __init__(self, stage: Stage, name: str) -> None:
         for suffix in (".sql", ".json"):
             (stage.folder / f"shop_{name}{suffix}").write_text((HERE / f"shop{suffix}").read_text())
+        self.token = secrets.token_hex(32)
+        self.headers_file = stage.folder / "shop.headers"
+        self.headers_file.touch(0o600)
+        self.headers_file.write_text(f"Relmq-Token: {self.token}\n")
         super().__init__(stage, stage.folder, f"shop_{name}")
         self.language = name
         # This socket never listens. It keeps the port free for the shop, also during a restart.
@@ -46,8 +51,9 @@ class Shop(Service):
         self.port: int = reserved.getsockname()[1]
         self.deliver_to(self.port)
         mysql = self.config["mysql"]
-        stage.env.update(PORT=str(self.port), DB_PORT=str(mysql["port"]), DB_NAME=mysql["database"],
-                         DB_USER=mysql["user"], DB_PASSWORD=stage.env["RELMQ_MYSQL_PASSWORD"],
+        stage.env.update(PORT=str(self.port), RELMQ_TOKEN=self.token, DB_PORT=str(mysql["port"]),
+                         DB_NAME=mysql["database"], DB_USER=mysql["user"],
+                         DB_PASSWORD=stage.env["RELMQ_MYSQL_PASSWORD"],
                          DB_DRIVER="mariadb" if "MariaDB" in self.db.get_server_info() else "mysql")
 
     def deliver_to(self, port: int) -> None:
@@ -72,6 +78,11 @@ class Shop(Service):
             return Answer(answer.status, answer.getheader("Content-Type", ""), answer.read().decode(errors="replace"))
         finally:
             connection.close()
+
+    def headers_of(self, inbox: str, inbox_id: str) -> dict[str, str]:
+        """The headers that the wrapper needs from a consumer."""
+        return {"Content-Type": "application/json", "Relmq-Token": self.token, "X-Relmq-Verdict": "required",
+                "X-Relmq-Inbox": inbox, "X-Relmq-Inbox-Id": inbox_id}
 
     def set_price(self, item: str, cents: int) -> int:
         return self.post("/prices", json.dumps({"item": item, "cents": cents}).encode(),

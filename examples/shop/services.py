@@ -35,6 +35,7 @@ class ShopService:
         self.database = f"shop_{name}"
         self.port = reserve_port(stage)
         self.relmq_password, self.app_password = secrets.token_hex(16), secrets.token_hex(16)
+        self.token = secrets.token_hex(32)
         # The stage's own variables would override the accounts of the configuration.
         self.env = {key: value for key, value in os.environ.items() if not key.startswith("RELMQ_")}
 
@@ -81,8 +82,9 @@ class ShopService:
         config["consumer"]["queues"][0]["handler"]["url"] = f"http://127.0.0.1:{self.port}/messages"
 
         (folder / f"{self.name}.json").write_text(json.dumps(config))
-        (folder / f"{self.name}.password").touch(0o600)
-        (folder / f"{self.name}.password").write_text(self.relmq_password)
+        for suffix, secret in ("password", self.relmq_password), ("headers", f"Relmq-Token: {self.token}\n"):
+            (folder / f"{self.name}.{suffix}").touch(0o600)
+            (folder / f"{self.name}.{suffix}").write_text(secret)
         self.env["RELMQ_CONFIG"] = str(folder / f"{self.name}.json")
 
     def start_relmq(self) -> None:
@@ -91,7 +93,7 @@ class ShopService:
     def start_application(self) -> None:
         env = self.env | {"PORT": str(self.port), "FLASK_RUN_PORT": str(self.port),
                           "DB_PORT": self.stage.env["RELMQ_MYSQL_PORT"], "DB_PASSWORD": self.app_password,
-                          "PYTHONPATH": str(HERE / self.name)}
+                          "RELMQ_TOKEN": self.token, "PYTHONPATH": str(HERE / self.name)}
         self.stage.start(self.name, *COMMANDS[self.name], env=env)
         self.stage.wait_for(f"the service {self.name}", self.listens)
 

@@ -86,24 +86,40 @@ class Language:
     def set_price(self, item, cents):
         self.assertLess(self.shop.set_price(item, cents), 300)
 
-    def answer(self, item, body=None, type="", path="/messages/prices", without=None):
-        """Calls the handler as a consumer would, with the item as the id and the key."""
-        headers = {"Content-Type": "application/json", "X-Relmq-Inbox": "test", "X-Relmq-Inbox-Id": quote(item),
-                   "X-Relmq-Id": quote(item), "X-Relmq-Key": quote(item), "X-Relmq-Type": quote(type, "+")}
-        headers.pop(without, None)
-        return self.shop.post(path, json.dumps({"item": item, "cents": 1}).encode() if body is None else body, headers)
+    def answer(self, item, body=None, type="", path="/messages/prices", headers=None):
+        """Calls the handler as a consumer would, with the item as the id and the key. None leaves a header out."""
+        message = {"X-Relmq-Id": quote(item), "X-Relmq-Key": quote(item), "X-Relmq-Type": quote(type, "+")}
+        headers = self.shop.headers_of("test", quote(item)) | message | (headers or {})
+        answer = self.shop.post(path, json.dumps({"item": item, "cents": 1}).encode() if body is None else body,
+                                {name: value for name, value in headers.items() if value is not None})
+        if answer.content_type.startswith("application/json") and '"verdict"' in answer.text:
+            self.assertEqual(json.loads(answer.text)["inbox_id"], headers["X-Relmq-Inbox-Id"] or "")
+        return answer
 
     def call(self, item, **options):
         """Returns the future answer."""
         return self.pool.submit(self.answer, item, **options)
 
+    def assert_verdict(self, answer, status, verdict):
+        """Returns the reason."""
+        self.assertEqual((answer.status, answer.content_type.partition(";")[0]), (status, "application/json"),
+                         answer.text)
+        said = json.loads(answer.text)
+        self.assertEqual(said["verdict"], verdict)
+        return said["reason"]
+
+    def assert_done(self, answer):
+        self.assert_verdict(answer, 200, "done")
+
     def assert_fails(self, answer, status, reason):
-        """`reason` is a regular expression."""
-        self.assertEqual((answer.status, answer.content_type.partition(";")[0]), (status, "text/plain"), answer.text)
-        self.assertRegex(answer.text, reason)
-        self.assertRegex(answer.text, r"\A.{1,500}\n?\Z")
-        self.assertNotRegex(answer.text, "(?i)insert into")
-        self.assertNotIn(self.stage.env["DB_PASSWORD"], answer.text)
+        """`reason` is a regular expression. Returns the answer's reason."""
+        text = self.assert_verdict(answer, status, "reject" if status == 422 else "retry")
+        self.assertRegex(text, reason)
+        self.assertRegex(text, r"\A.{1,500}\Z")
+        self.assertNotRegex(text, "(?i)insert into")
+        for secret in self.stage.env["DB_PASSWORD"], self.shop.token:
+            self.assertNotIn(secret, text)
+        return text
 
     def assert_nothing_left(self, item):
         """A locking read would wait for a transaction that is still open, so NOWAIT makes it fail."""
@@ -114,9 +130,8 @@ class Language:
     def assert_unavailable(self, item, reason):
         """Each call gets 503. When the pool has no dead connections left, the answer has this reason."""
         def has_the_reason():
-            answer = self.answer(item)
-            self.assert_fails(answer, 503, r"\w")
-            return re.match(f"cannot connect to the database: .*({reason})", answer.text)
+            text = self.assert_fails(self.answer(item), 503, r"\w")
+            return re.match(f"cannot connect to the database: .*({reason})", text)
 
         self.stage.wait_for(f"the reason {reason}", has_the_reason)
 
@@ -130,10 +145,11 @@ class Language:
                       " VALUES (%s, 'prices', %s, 'application/json', %s)", item, item, payload)
 
     @contextlib.contextmanager
-    def other_shop(self, source, built=None):
+    def other_shop(self, source, built=None, **variables):
         self.stage.stop("shop")
         self.stage.wait_for("the end of the shop", lambda: not self.shop.listens())
-        self.shop.open(source, built)
+        with mock.patch.dict(self.stage.env, variables):
+            self.shop.open(source, built)
         yield
         self.stage.stop("shop")
         self.stage.wait_for("the end of the shop", lambda: not self.shop.listens())
@@ -218,7 +234,7 @@ class Language:
         first = self.call(item)
         session = self.session_at_gate()
         second = self.call(item)
-        self.session("info LIKE 'INSERT INTO message_inbox%ON DUPLICATE KEY UPDATE attempts = attempts + 1'")
+        self.session("info LIKE 'INSERT INTO message_inbox (consumer, msg_id) VALUES%'")
         return first, session, second
 
     def test_two_calls_at_once_take_effect_once(self):
@@ -226,7 +242,8 @@ class Language:
         with self.gate("announcements", item):
             first, _, second = self.two_calls(item)
             self.assertFalse(first.done() or second.done())
-        self.assertEqual((first.result().status, second.result().status), (204, 204))
+        self.assert_done(first.result())
+        self.assert_done(second.result())
         self.assertEqual(self.effects(item), [[1]])
 
     def test_a_failed_call_leaves_the_message_to_the_next(self):
@@ -235,26 +252,54 @@ class Language:
             first, session, second = self.two_calls(item)
             self.shop.sql("KILL QUERY %s", session)
             self.assert_fails(first.result(), 500, "interrupted|makes this INSERT fail")
-        self.assertEqual(second.result().status, 204)
+        self.assert_done(second.result())
         self.assertEqual(self.effects(item), [[1]])
 
-    def test_a_call_without_the_inbox_headers_fails(self):
+    def test_a_relmq_that_would_take_any_2xx_for_done_is_refused(self):
         item = self.product("no headers")
-        for header in ("X-Relmq-Inbox", "X-Relmq-Inbox-Id"):
-            self.assert_fails(self.answer(item, without=header), 500, "lacks X-Relmq-Inbox")
+        for name in "X-Relmq-Verdict", "X-Relmq-Inbox", "X-Relmq-Inbox-Id":
+            self.assert_fails(self.answer(item, headers={name: None}), 503, f'lacks {name}: .*"verdict": "required"')
         self.assertEqual(self.effects(item), [[]])
+
+    def test_only_a_request_with_the_token_reaches_the_database(self):
+        """While the database is down, a wrapper that touched it would answer 503."""
+        item, token = self.product("token"), self.shop.token
+        with self.database.down():
+            for wrong in None, "", ",", token[:-1], token + "0", token.upper(), f"Bearer {token}", "\xe4" * len(token):
+                with self.subTest(wrong):
+                    self.assert_fails(self.answer(item, headers={"Relmq-Token": wrong}), 401, "RELMQ_TOKEN")
+        self.assert_nothing_left(item)
+        self.assert_recovers(item)
+
+    def test_a_service_without_a_token_refuses_everything(self):
+        with self.other_shop(self.folder, RELMQ_TOKEN=" "):
+            for offered in None, "", ",", self.shop.token:
+                self.assert_fails(self.answer("no token", headers={"Relmq-Token": offered}), 401,
+                                  "set its variable RELMQ_TOKEN")
+        self.assert_nothing_left("no token")
+
+    def test_a_renewal_of_the_token_fails_no_call(self):
+        item, old, new = self.product("renewal"), self.shop.token, "new" + self.shop.token[::-1]
+        self.addCleanup(self.shop.headers_file.write_text, self.shop.headers_file.read_text())
+        self.shop.headers_file.write_text(f"Relmq-Token: {old}, {new}\n")
+        self.set_price(item, 1)
+        self.stage.wait_for("the call with both tokens", lambda: self.commits(item))
+
+        with self.other_shop(self.folder, RELMQ_TOKEN=new + "\n"):
+            self.assertEqual(self.effects(item), [[1]])
+            self.assert_fails(self.answer("old token"), 401, "RELMQ_TOKEN")
 
     def test_a_copy_does_not_reach_the_function(self):
         item = self.product("copy")
         for body in (None, None, json.dumps({"item": item, "cents": -1}).encode(), b"not JSON"):
-            self.assertEqual(self.answer(item, body).status, 204)
+            self.assert_done(self.answer(item, body))
         self.assertEqual(self.effects(item), [[1]])
 
     def test_a_large_message_is_handled(self):
         """It is larger than what Express and Django accept by default."""
         item = self.product("large")
         body = json.dumps({"item": item, "cents": 1, "note": "x" * 3_000_000}).encode()
-        self.assertEqual(self.answer(item, body).status, 204)
+        self.assert_done(self.answer(item, body))
         self.assertEqual(self.effects(item), [[1]])
 
     def test_bad_data_is_rejected_and_parked_with_its_reason(self):
@@ -297,10 +342,9 @@ class Language:
 
     def test_a_read_only_server_loses_its_connection(self):
         """After a failover, only a new connection leads to the new primary."""
-        answer = self.answer("error 1290")
-        self.assert_fails(answer, 503, r"in session \d+")
+        reason = self.assert_fails(self.answer("error 1290"), 503, r"in session \d+")
         if self.drops_connections:
-            session = re.search(r"in session (\d+)", answer.text)[1]
+            session = re.search(r"in session (\d+)", reason)[1]
             query = "SELECT 1 FROM information_schema.processlist WHERE id = %s"
             self.stage.wait_for("the end of the session", lambda: not self.shop.sql(query, session))
 
@@ -355,11 +399,25 @@ class Language:
         shutil.copy(ROOT / "tests/languages/careless" / replaced.name, replaced)
         output_of(INSTALL, ROOT / folder)
 
-        with self.without("publisher", signal.SIGTERM), self.other_shop(ROOT / folder, INSTALLED / folder):
+        with (self.without("publisher", signal.SIGTERM),
+              self.other_shop(ROOT / folder, INSTALLED / folder, **self.careless_variables())):
             for check in (name for name in dir(self) if name.startswith("check_")):
                 with self.subTest(check):
                     getattr(self, check)()
             self.shop.sql("DELETE FROM message_outbox WHERE routing_key = 'route'")
+
+    def careless_variables(self):
+        return {}
+
+    def check_a_copy_is_known_whatever_the_driver_counts(self):
+        """Connector/J reports one row for an upsert here, and a hook of knex hides the count."""
+        for _ in range(2):
+            self.assert_done(self.answer("counted"))
+        self.assertEqual(self.shop.prices("price_history", "counted"), [1])
+
+    def check_a_body_that_a_middleware_has_read_is_no_bad_data(self):
+        self.assert_fails(self.answer("drained", path="/drained"), 503, "a part of the body is missing")
+        self.assert_nothing_left("drained")
 
     def assert_mistake_fails(self, mistake, status, reason, body=None):
         self.assert_fails(self.answer(mistake, body, type=mistake), status, reason)
@@ -391,7 +449,7 @@ class Language:
 
     def check_the_message_and_the_options_of_send(self):
         item, type = "50% + 茶", "sends 100% +"
-        self.assertEqual(self.answer(item, '["🍵"]'.encode(), type).status, 204)
+        self.assert_done(self.answer(item, '["🍵"]'.encode(), type))
         [(*columns, payload)] = self.shop.sql("SELECT msg_id, business_key, type, exchange, content_type, payload"
                                               " FROM message_outbox WHERE business_key = %s", item)
         self.assertEqual([column.decode() for column in columns], [item, item, type, "events", "application/json"])
@@ -402,7 +460,7 @@ class Language:
         return [json.loads(payload) for payload, in self.shop.sql(query, key)]
 
     def check_a_large_id_is_not_rounded(self):
-        self.assertEqual(self.answer("large id", b"[9007199254740993]", "sends 100% +").status, 204)
+        self.assert_done(self.answer("large id", b"[9007199254740993]", "sends 100% +"))
         self.assertEqual(self.sent("large id"), [[9007199254740993]])
 
     def check_send_outside_a_transaction(self):
@@ -453,8 +511,22 @@ class Spring(Language, Staged):
     careless = "src/main/java/shop/Prices.java"
     drops_connections = False
 
+    def careless_variables(self):
+        url = "jdbc:{DB_DRIVER}://127.0.0.1:{DB_PORT}/{DB_NAME}?compensateOnDuplicateKeyUpdateCounts=true"
+        return {"SPRING_DATASOURCE_URL": url.format(**self.stage.env)}
+
+    def check_send_only_in_a_transaction_that_will_commit_it(self):
+        late = "comes after the end of the transaction"
+        for case, refusal in [("@EventListener", None), ("BEFORE_COMMIT", None), ("AFTER_COMMIT", late),
+                              ("AFTER_ROLLBACK", late), ("AFTER_COMPLETION", late), ("REQUIRES_NEW", late),
+                              ("afterCommit()", late), ("readOnly", "remove readOnly"),
+                              ("another DataSource", "No existing transaction")]:
+            with self.subTest(case):
+                self.assertRegex(self.answer(case, case.encode(), path="/sends").text, refusal or "^sent$")
+                self.assertEqual(self.sent(case), [] if refusal else [1])
+
     def check_null_leaves_an_option_out(self):
-        self.assertEqual(self.answer("null options", type="sends with null options").status, 204)
+        self.assert_done(self.answer("null options", type="sends with null options"))
         self.assertEqual(self.sent("null options"), [1])
 
 
@@ -462,8 +534,9 @@ class Django(Language, InPython, Staged):
     careless = "shop/views.py"
 
     def check_a_database_without_autocommit_is_refused(self):
-        self.assert_fails(self.answer("no autocommit", path="/no-autocommit"), 500, "remove AUTOCOMMIT=False")
-        self.assert_nothing_left("no autocommit")
+        for path in "/no-autocommit", "/autocommit-turned-off":
+            self.assert_fails(self.answer("no autocommit", path=path), 500, "would not commit")
+            self.assert_nothing_left("no autocommit")
 
 
 class Sqlalchemy(Language, InPython, Staged):
@@ -475,8 +548,9 @@ class Sqlalchemy(Language, InPython, Staged):
         self.assert_mistake_fails("commits and throws", 500, "OSError")
 
     def check_a_close_of_the_session_discards_nothing(self):
-        self.assertEqual(self.answer("closed", type="closes the session").status, 204)
-        self.assertEqual(self.shop.prices("price_history", "closed"), [1, 2])
+        for mistake in "closes the session", "resets the session":
+            self.assert_done(self.answer(mistake, type=mistake))
+            self.assertEqual(self.shop.prices("price_history", mistake), [1, 2])
 
     def check_send_takes_a_scoped_session(self):
         self.assertEqual(self.answer("scoped", path="/scoped").status, 204)
@@ -499,7 +573,7 @@ class Sqlalchemy(Language, InPython, Staged):
             self.assertEqual(self.overtaken(self.product("no lock")), (1, [1, 2]))
 
     def test_without_the_claim_a_kill_doubles_the_effect(self):
-        with self.changed(("relmq.py", "rowcount == 1", "rowcount > 0")):
+        with self.changed(("relmq.py", "return False", "return True")):
             self.assertGreaterEqual(self.killed_consumer(self.product("no claim")).count(1), 2)
 
 
@@ -513,7 +587,14 @@ class Knex(Language, TurnsAutocommitOff, Staged):
         self.assert_mistake_fails("sends a promise", 500, "cannot write total as JSON")
         self.assert_mistake_fails("sends without a key", 500, "got no key")
 
-    def check_a_body_parser_in_front_is_refused(self):
+    def check_a_commit_of_the_function_commits_nothing(self):
+        self.assert_mistake_fails("commits and throws", 500, "must not commit")
+
+    def check_the_queries_of_a_returned_list_run(self):
+        self.assert_done(self.answer("list", type="returns queries"))
+        self.assertEqual(self.shop.prices("price_history", "list"), [1, 2, 3])
+
+    def check_a_body_that_a_middleware_has_read_is_no_bad_data(self):
         self.assert_fails(self.answer("parsed", path="/parsed"), 500, "before express.json")
         self.assert_nothing_left("parsed")
 
@@ -529,26 +610,54 @@ class Php(Language, TurnsAutocommitOff, Staged):
     careless = "shop.php"
     mistakes = (*TurnsAutocommitOff.mistakes, "exits")
 
-    def test_displayed_startup_errors_are_refused(self):
-        command = [word.replace("display_startup_errors=0", "display_startup_errors=1") for word in COMMANDS["php"]]
+    def test_a_deploy_with_a_syntax_error_finishes_no_message(self):
+        broken = shutil.copytree(self.folder, self.stage.folder / "broken")
+        (broken / "shop.php").write_text("<?php function (")
+        items = [self.product(f"broken deploy {number}") for number in range(20)]
+
+        with self.other_shop(broken):
+            self.assertEqual(self.answer("broken").status, 200)
+            for item in items:
+                self.send(item, json.dumps({"item": item, "cents": 1}))
+            self.stage.wait_for("the reason", lambda: "HTTP 200 without the verdict"
+                                in self.shop.tool("relmq", "waiting", "list", "--json"))
+        self.assertEqual(self.effects(*items), [[1]] * len(items))
+
+    def test_a_body_that_php_cannot_store_is_no_bad_data(self):
+        item, missing = self.product("no temporary folder"), self.stage.folder / "missing"
+        command = [word.replace("display_startup_errors=1", "display_startup_errors=0") for word in COMMANDS["php"]]
         with contextlib.ExitStack() as changed:
             with mock.patch.dict(COMMANDS, php=command):
-                changed.enter_context(self.other_shop(self.folder))
-            self.assert_fails(self.answer("startup"), 500, "set display_startup_errors=0")
-        self.assert_nothing_left("startup")
+                changed.enter_context(self.other_shop(self.folder, TMPDIR=str(missing)))
+            body = json.dumps({"item": item, "cents": 1, "note": "x" * 100_000}).encode()
+            self.assert_fails(self.answer(item, body), 503, "temporary folder")
+        self.assert_nothing_left(item)
+
+    def check_a_body_that_a_middleware_has_read_is_no_bad_data(self):
+        """php://input can be read again."""
+
+    def assert_has_no_verdict_done(self, mistake, body=None, path="/messages/prices"):
+        text = self.answer(mistake, body, mistake, path).text
+        self.assertNotIn('"done"', text)
+        self.assert_nothing_left(mistake)
+        return text
 
     def check_the_end_of_the_script_is_no_success(self):
-        self.assert_mistake_fails("exits", 500, "the script ended")
-        self.assertEqual(self.answer("memory", type="runs out of memory").status, 500)
-        self.assert_nothing_left("memory")
+        for mistake in "exits", "exits with 200", "runs out of memory":
+            self.assert_has_no_verdict_done(mistake)
 
     def check_a_failure_stays_a_failure(self):
         self.assert_mistake_fails("returns a failure", 500, "returned false")
-        self.assert_mistake_fails("exits with 200", 500, "the script ended")
         self.assert_mistake_fails("sets 200 and throws", 500, "too late")
+        self.assert_mistake_fails("silences errors and rolls back", 500, "relmq_claim")
 
-    def check_a_failure_of_a_message_above_post_max_size(self):
-        self.assert_mistake_fails("needs a service", 503, "the bank is down", json.dumps("x" * 9_000_000).encode())
+    def check_a_failure_after_php_has_sent_200(self):
+        """PHP prints a warning for a body above post_max_size."""
+        text = self.assert_has_no_verdict_done("needs a service", json.dumps("x" * 9_000_000).encode())
+        self.assertRegex(text, '(?s)Warning.*"verdict":"retry".*the bank is down')
+
+    def check_earlier_output_in_a_buffer_is_dropped(self):
+        self.assert_done(self.answer("buffered", path="/buffered"))
 
 
 if __name__ == "__main__":

@@ -1,11 +1,12 @@
 // relmq for database/sql and net/http: Send writes a message, and Handler turns a function into a queue's route.
-// Copy this file into your service, and change only the name of the package.
+// Copy this file into your service, and change only the name of the package. It uses the token in RELMQ_TOKEN.
 
 package main
 
 import (
 	"bytes"
 	"context"
+	"crypto/subtle"
 	"database/sql"
 	"database/sql/driver"
 	"encoding/json"
@@ -16,8 +17,10 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"regexp"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"time"
 
@@ -39,6 +42,11 @@ func (reason Reject) Error() string { return string(reason) }
 type Unavailable string
 
 func (reason Unavailable) Error() string { return string(reason) }
+
+// unauthorized is the error for a request that lacks the service's token. The answer is 401, and the message waits.
+type unauthorized string
+
+func (reason unauthorized) Error() string { return string(reason) }
 
 // SendOptions has the optional columns of a message. With an Exchange, Send's queue is the routing key.
 type SendOptions struct {
@@ -69,6 +77,11 @@ func Send(tx *sql.Tx, queue, key string, body any, options ...SendOptions) error
 // Handler returns a route on which work takes effect once for each message. work must not commit or roll back.
 func Handler[T any](db *sql.DB, work func(*sql.Tx, Message[T]) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
+		if err := checkCaller(r); err != nil {
+			answerRelmq(w, r, err)
+			return
+		}
+
 		err := runOnce(db, r, func(tx *sql.Tx, payload []byte) error {
 			message := Message[T]{ID: relmqHeader(r, "Id"), Type: relmqHeader(r, "Type"), Key: relmqHeader(r, "Key")}
 			if err := decodeBody(payload, &message.Body); err != nil {
@@ -76,15 +89,47 @@ func Handler[T any](db *sql.DB, work func(*sql.Tx, Message[T]) error) http.Handl
 			}
 			return work(tx, message)
 		})
-		if err == nil {
-			w.WriteHeader(http.StatusNoContent)
-			return
-		}
-
-		status, reason := statusOf(err), reasonOf(err)
-		log.Printf("message %q: %d: %s", relmqHeader(r, "Id"), status, reason)
-		http.Error(w, reason, status)
+		answerRelmq(w, r, err)
 	}
+}
+
+// checkCaller lets only a relmq with the token pass. While the token is renewed, the request has the old and the new.
+func checkCaller(r *http.Request) error {
+	token := strings.TrimSpace(os.Getenv("RELMQ_TOKEN"))
+	if token == "" {
+		return unauthorized("the service has no token: set its variable RELMQ_TOKEN")
+	}
+	isToken := func(offered string) bool {
+		return subtle.ConstantTimeCompare([]byte(strings.TrimSpace(offered)), []byte(token)) == 1
+	}
+	if !slices.ContainsFunc(strings.Split(r.Header.Get("Relmq-Token"), ","), isToken) {
+		return unauthorized("the header Relmq-Token lacks the service's RELMQ_TOKEN: put it into the headers_file")
+	}
+
+	// Without the first header, relmq would take any 2xx for done, also one that does not come from this file.
+	for _, name := range []string{"X-Relmq-Verdict", "X-Relmq-Inbox", "X-Relmq-Inbox-Id"} {
+		if r.Header.Get(name) == "" {
+			return Unavailable("the request lacks " + name +
+				`: give the handler "verdict": "required", and let every proxy pass relmq's headers`)
+		}
+	}
+	return nil
+}
+
+func answerRelmq(w http.ResponseWriter, r *http.Request, err error) {
+	status, verdict, reason := http.StatusOK, "done", ""
+	if err != nil {
+		status, verdict, reason = statusOf(err), "retry", reasonOf(err)
+		log.Printf("message %q: %d: %s", relmqHeader(r, "Id"), status, reason)
+	}
+	if status == http.StatusUnprocessableEntity {
+		verdict = "reject"
+	}
+
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	id := r.Header.Get("X-Relmq-Inbox-Id")
+	json.NewEncoder(w).Encode(map[string]string{"verdict": verdict, "inbox_id": id, "reason": reason})
 }
 
 // decodeBody gives an `any` a json.Number, because a float64 would round a large id.
@@ -111,22 +156,19 @@ func runOnce(db *sql.DB, r *http.Request, work func(*sql.Tx, []byte) error) (err
 		}
 	}()
 
-	inbox, id := r.Header.Get("X-Relmq-Inbox"), r.Header.Get("X-Relmq-Inbox-Id")
-	if inbox == "" || id == "" {
-		return errors.New("the request lacks X-Relmq-Inbox or X-Relmq-Inbox-Id: let every proxy pass these headers")
-	}
 	payload, err := io.ReadAll(r.Body)
-	if err != nil {
-		return err
+	if err != nil || int64(len(payload)) < r.ContentLength {
+		return Unavailable("a part of the body is missing: let no middleware read it")
 	}
 
 	return inGuardedTransaction(r.Context(), db, func(tx *sql.Tx) error {
-		claim, err := tx.Exec(`INSERT INTO message_inbox (consumer, msg_id) VALUES (?, ?)
-			ON DUPLICATE KEY UPDATE attempts = attempts + 1`, inbox, id)
-		if err != nil {
-			return err
+		const duplicateKey = 1062
+		_, err := tx.Exec("INSERT INTO message_inbox (consumer, msg_id) VALUES (?, ?)",
+			r.Header.Get("X-Relmq-Inbox"), r.Header.Get("X-Relmq-Inbox-Id"))
+		if errors.Is(err, &mysql.MySQLError{Number: duplicateKey}) {
+			return nil
 		}
-		if rows, err := claim.RowsAffected(); err != nil || rows != 1 {
+		if err != nil {
 			return err
 		}
 
@@ -178,6 +220,8 @@ func inGuardedTransaction(ctx context.Context, db *sql.DB, work func(*sql.Tx) er
 func statusOf(err error) int {
 	server, isFromServer := errors.AsType[*mysql.MySQLError](err)
 	switch {
+	case errors.As(err, new(unauthorized)):
+		return http.StatusUnauthorized
 	case errors.As(err, new(Reject)):
 		return http.StatusUnprocessableEntity
 	case errors.As(err, new(Unavailable)), errors.As(err, new(*net.OpError)),

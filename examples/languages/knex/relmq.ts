@@ -1,10 +1,12 @@
 // relmq for knex, mysql2 and Express: send() writes a message, and handler() turns a function into a queue's route.
-// Copy this file into your service.
+// Copy this file into your service. It uses the token in the variable RELMQ_TOKEN.
+import { hash, timingSafeEqual } from "node:crypto";
 import { unescape } from "node:querystring";
 import { buffer } from "node:stream/consumers";
 import type { Request, RequestHandler } from "express";
 import type { Knex } from "knex";
 
+const DUPLICATE_KEY = 1062;
 // A value is NULL, out of range, malformed or too long, or fails a CHECK.
 const BAD_DATA = [1048, 1264, 1265, 1292, 1366, 1406, 3140, 3819, 4025];
 // The server is full or at a limit, is read-only or not ready, or has ended the session.
@@ -18,6 +20,9 @@ export class Reject extends Error {}
 
 /** A service is down. The answer is 503, and the message waits. */
 export class Unavailable extends Error {}
+
+/** The request lacks the service's token. The answer is 401, and the message waits. */
+class Unauthorized extends Error {}
 
 type Work = (trx: Knex.Transaction, message: Message) => Promise<unknown>;
 type DriverError = Error & { errno?: number; sqlMessage?: string; fatal?: boolean; code?: string };
@@ -48,38 +53,69 @@ function refuseLoss(name: string, value: unknown): unknown {
 /** Returns a route on which `work` takes effect once for each message. `work` must not commit or roll back. */
 export function handler(db: Knex, work: Work): RequestHandler {
   return async (req, res) => {
+    const answer = (status: number, verdict: string, reason = "") =>
+      res.status(status).json({ verdict, inbox_id: req.get("X-Relmq-Inbox-Id") ?? "", reason });
+
     try {
+      checkCaller(req);
       await runOnce(db, req, work);
-      res.sendStatus(204);
+      answer(200, "done");
     } catch (thrown) {
       const error = thrown instanceof Error ? thrown : new Error(String(thrown));
       const status = statusOf(error), reason = reasonOf(error);
       console.error("message %j: %d: %s", req.get("X-Relmq-Id"), status, status === 500 ? error.stack : reason);
-      res.status(status).type("text/plain").send(reason);
+      answer(status, status === 422 ? "reject" : "retry", reason);
     }
   };
 }
 
+/** Lets only a relmq with the token pass. While the token is renewed, the request has the old and the new one. */
+function checkCaller(req: Request): void {
+  const token = process.env.RELMQ_TOKEN?.trim();
+  if (!token) throw new Unauthorized("the service has no token: set its variable RELMQ_TOKEN");
+  const digest = (text: string) => hash("sha256", text, "buffer"); // timingSafeEqual() needs equal lengths
+  const offered = req.get("Relmq-Token")?.split(",") ?? [];
+  if (!offered.some((each) => timingSafeEqual(digest(each.trim()), digest(token)))) {
+    throw new Unauthorized("the header Relmq-Token lacks the service's RELMQ_TOKEN: put it into the headers_file");
+  }
+
+  // Without the first header, relmq would take any 2xx for done, also one that does not come from this file.
+  const missing = ["X-Relmq-Verdict", "X-Relmq-Inbox", "X-Relmq-Inbox-Id"].find((name) => !req.get(name));
+  if (missing) {
+    throw new Unavailable(
+      `the request lacks ${missing}: give the handler "verdict": "required", and let every proxy pass relmq's headers`);
+  }
+}
+
 /** Claims the message, runs `work` unless the message is a copy, and commits. On an error it rolls back. */
 async function runOnce(db: Knex, req: Request, work: Work): Promise<void> {
-  const inbox = req.get("X-Relmq-Inbox"), id = req.get("X-Relmq-Inbox-Id");
-  if (!inbox || !id) {
-    throw new Error("the request lacks X-Relmq-Inbox or X-Relmq-Inbox-Id: let every proxy pass these headers");
-  }
-  // A parser in front would answer 413 to a large message, and so park it.
+  // A parser in front would answer 413 to a large message, which would never take effect.
   if (req.readableEnded) throw new Error("a body parser has read the request: add this route before express.json()");
   const payload = await buffer(req);
 
   await inGuardedTransaction(db, async (trx) => {
-    const [claim] = await trx.raw(`INSERT INTO message_inbox (consumer, msg_id) VALUES (?, ?)
-      ON DUPLICATE KEY UPDATE attempts = attempts + 1`, [inbox, id]);
-    if (claim.affectedRows !== 1) return;
+    try {
+      await trx.raw("INSERT INTO message_inbox (consumer, msg_id) VALUES (?, ?)",
+                    [req.get("X-Relmq-Inbox")!, req.get("X-Relmq-Inbox-Id")!]);
+    } catch (error) {
+      if ((error as DriverError).errno === DUPLICATE_KEY) return;
+      throw error;
+    }
 
     // A deadlock rolls back the claim. If `work` ignores that error, the release of the savepoint fails.
     await trx.raw("SAVEPOINT relmq_claim");
-    await work(trx, decode(req, payload));
+    await call(work, trx, decode(req, payload));
     await trx.raw("RELEASE SAVEPOINT relmq_claim");
   });
+}
+
+/** After trx.commit(), knex would report a success whatever `work` does next. */
+async function call(work: Work, trx: Knex.Transaction, message: Message): Promise<void> {
+  const { commit } = trx;
+  trx.commit = () => { throw new Error("the function must not commit: remove its trx.commit()"); };
+  const result = await work(trx, message);
+  await Promise.all([result].flat()); // the queries of a returned items.map() run only when they are awaited
+  trx.commit = commit;
 }
 
 /** Turns autocommit off, because after a deadlock each statement would otherwise commit by itself. */
@@ -119,6 +155,7 @@ function refuseRounding(name: string, value: unknown): unknown {
 }
 
 function statusOf(error: DriverError): number {
+  if (error instanceof Unauthorized) return 401;
   if (error instanceof Reject || BAD_DATA.includes(error.errno ?? 0)) return 422;
   if (error instanceof Unavailable || error.fatal || UNAVAILABLE.includes(error.errno ?? 0)) return 503;
   return 500;
@@ -130,5 +167,5 @@ function reasonOf(error: DriverError): string {
   if (error.fatal) return `lost the connection to the database: ${error.sqlMessage ?? error.code ?? "it is closed"}`;
 
   const [line] = (error.sqlMessage || error.message || error.name).split("\n");
-  return line.replace(/(:\/\/|\?[^\s=]+=)\S+/g, "$1...").slice(0, 500);
+  return line.replace(/(:\/\/|\?[^\s=]+=)\S+/g, "$1...").slice(0, 500).toWellFormed();
 }

@@ -1,12 +1,13 @@
 <?php
 // relmq for PDO: send() writes a message, and handle() answers the request of a queue with a function.
-// Copy this file into your service.
+// Copy this file into your service. It uses the token in the variable RELMQ_TOKEN.
 declare(strict_types=1);
 
 namespace Relmq;
 
 use Generator, JsonException, LogicException, PDO, PDOException, RuntimeException, Throwable;
 
+const DUPLICATE_KEY = 1062;
 // A value is NULL, out of range, malformed or too long, or fails a CHECK.
 const BAD_DATA = [1048, 1264, 1265, 1292, 1366, 1406, 3140, 3819, 4025];
 // The server is full or at a limit, is read-only or not ready, or has ended the session; or the connection is lost.
@@ -23,6 +24,9 @@ class Reject extends RuntimeException {}
 
 /** A service is down. The answer is 503, and the message waits. */
 class Unavailable extends RuntimeException {}
+
+/** The request lacks the service's token. The answer is 401, and the message waits. */
+final class Unauthorized extends Unavailable {}
 
 /**
  * Writes a message, which relmq sends if the transaction commits. To keep the order of a key, lock its row first.
@@ -51,45 +55,72 @@ function send(PDO $db, string $queue, string $key, mixed $body, string $type = '
  *
  * @param callable(): PDO $connect
  * @param callable(PDO, Message): mixed $work must not commit or roll back
+ * @param ?string $token replaces the variable RELMQ_TOKEN
  */
-function handle(callable $connect, callable $work): void
+function handle(callable $connect, callable $work, #[\SensitiveParameter] ?string $token = null): void
 {
-    // PHP would answer 200 after exit(), after any output, and with display_errors after a fatal error.
-    $status = 500;
-    // The function or a framework may set a status too, so this one is set just before PHP sends the headers.
-    header_register_callback(function () use (&$status): void {
-        header("HTTP/1.1 $status relmq", true, $status);
-    });
-    header('Content-Type: text/plain; charset=utf-8');
-    $displayedErrors = ini_set('display_errors', '0');
-    $reason = 'the script ended inside the handler: see the log of PHP';
-    ob_start(function (string $output, int $phase) use (&$reason): string {
-        return $phase & PHP_OUTPUT_HANDLER_FINAL ? $reason : '';
-    });
+    setStatus(500); // for exit() and fatal errors
+    $level = ob_get_level();
+    ob_start();
 
     try {
-        // PHP's warning about a body above post_max_size would send the status 200 before this script starts.
-        if ($displayedErrors && filter_var(ini_get('display_startup_errors'), FILTER_VALIDATE_BOOL)) {
-            throw new LogicException('PHP could answer 200 to a failure: set display_startup_errors=0 in php.ini');
-        }
+        checkCaller(trim($token ?? $_SERVER['RELMQ_TOKEN'] ?? (string) getenv('RELMQ_TOKEN')));
         runOnce($connect, $work);
-        [$status, $reason] = [204, ''];
+        [$status, $reason] = [200, ''];
     } catch (Throwable $error) {
         [$status, $reason] = [statusOf($error), reasonOf($error)];
         error_log('message ' . ($_SERVER['HTTP_X_RELMQ_ID'] ?? '') . ": $status: $reason"
             . " in {$error->getFile()}:{$error->getLine()}");
     }
 
-    ob_end_flush();
+    // Any other output would make the JSON unreadable: that of $work, and what PHP has buffered before.
+    while (ob_get_level() > $level && ob_end_clean());
+    if (ob_get_length()) {
+        ob_clean();
+    }
+
+    setStatus($status);
+    echo json_encode(['verdict' => [200 => 'done', 422 => 'reject'][$status] ?? 'retry',
+                      'inbox_id' => $_SERVER['HTTP_X_RELMQ_INBOX_ID'] ?? '', 'reason' => $reason],
+                     JSON_INVALID_UTF8_SUBSTITUTE);
+}
+
+/** After any output, PHP has sent the status 200 already. The verdict in the body then keeps a failure a failure. */
+function setStatus(int $status): void
+{
+    if (!headers_sent()) {
+        header("HTTP/1.1 $status relmq", true, $status);
+        header('Content-Type: application/json');
+    }
+}
+
+/** Lets only a relmq with the token pass. While the token is renewed, the request has the old and the new one. */
+function checkCaller(#[\SensitiveParameter] string $token): void
+{
+    if ($token === '') {
+        throw new Unauthorized('the service has no token: set its variable RELMQ_TOKEN');
+    }
+    $offered = explode(',', $_SERVER['HTTP_RELMQ_TOKEN'] ?? '');
+    if (!array_filter($offered, fn (string $each): bool => hash_equals($token, trim($each)))) {
+        throw new Unauthorized("the header Relmq-Token lacks the service's RELMQ_TOKEN: put it into the headers_file");
+    }
+
+    // Without the first header, relmq would take any 2xx for done, also PHP's answer to a syntax error.
+    foreach (['X-Relmq-Verdict', 'X-Relmq-Inbox', 'X-Relmq-Inbox-Id'] as $name) {
+        if (($_SERVER['HTTP_' . strtoupper(strtr($name, '-', '_'))] ?? '') === '') {
+            throw new Unavailable("the request lacks $name: give the handler \"verdict\": \"required\","
+                . " and let every proxy pass relmq's headers");
+        }
+    }
 }
 
 /** Claims the message, runs $work unless the message is a copy, and commits. On an error it rolls back. */
 function runOnce(callable $connect, callable $work): void
 {
-    $ids = [$_SERVER['HTTP_X_RELMQ_INBOX'] ?? '', $_SERVER['HTTP_X_RELMQ_INBOX_ID'] ?? ''];
-    if (in_array('', $ids, true)) {
-        throw new LogicException('the request lacks X-Relmq-Inbox or X-Relmq-Inbox-Id:'
-            . ' let every proxy pass these headers');
+    $payload = (string) file_get_contents('php://input');
+    if (strlen($payload) < (int) ($_SERVER['CONTENT_LENGTH'] ?? 1)) {
+        throw new Unavailable('a part of the body is missing: let PHP write its temporary folder,'
+            . ' and let no proxy send the body in chunks');
     }
 
     try {
@@ -98,19 +129,25 @@ function runOnce(callable $connect, callable $work): void
         throw new Unavailable("cannot connect to the database: {$error->getMessage()}");
     }
 
-    inGuardedTransaction($db, function () use ($db, $ids, $work): void {
-        $claim = $db->prepare('INSERT INTO message_inbox (consumer, msg_id) VALUES (?, ?)
-                               ON DUPLICATE KEY UPDATE attempts = attempts + 1');
-        $claim->execute($ids);
-        if ($claim->rowCount() === 1) {
-            // A deadlock rolls back the claim. If $work ignores that error, the release of the savepoint fails.
-            $db->exec('SAVEPOINT relmq_claim');
-            $result = $work($db, decode());
-            if ($result instanceof Generator || $result === false) {
-                throw new LogicException('the function returned false or a generator: do the work in it, or throw');
+    inGuardedTransaction($db, function () use ($db, $payload, $work): void {
+        try {
+            $db->prepare('INSERT INTO message_inbox (consumer, msg_id) VALUES (?, ?)')
+                ->execute([$_SERVER['HTTP_X_RELMQ_INBOX'], $_SERVER['HTTP_X_RELMQ_INBOX_ID']]);
+        } catch (PDOException $error) {
+            if (($error->errorInfo[1] ?? 0) === DUPLICATE_KEY) {
+                return;
             }
-            $db->exec('RELEASE SAVEPOINT relmq_claim');
+            throw $error;
         }
+
+        // A deadlock rolls back the claim. If $work ignores that error, the release of the savepoint fails.
+        $db->exec('SAVEPOINT relmq_claim');
+        $result = $work($db, decode($payload));
+        if ($result instanceof Generator || $result === false) {
+            throw new LogicException('the function returned false or a generator: do the work in it, or throw');
+        }
+        $db->setAttribute(PDO::ATTR_ERRMODE, PDO::ERRMODE_EXCEPTION); // $work may have silenced errors
+        $db->exec('RELEASE SAVEPOINT relmq_claim');
     });
 }
 
@@ -135,12 +172,11 @@ function inGuardedTransaction(PDO $db, callable $work): void
     }
 }
 
-function decode(): Message
+function decode(string $payload): Message
 {
     $header = fn (string $name): string => rawurldecode($_SERVER["HTTP_X_RELMQ_$name"] ?? '');
     try {
-        $body = json_decode(file_get_contents('php://input'), true,
-                            flags: JSON_THROW_ON_ERROR | JSON_BIGINT_AS_STRING);
+        $body = json_decode($payload, true, flags: JSON_THROW_ON_ERROR | JSON_BIGINT_AS_STRING);
     } catch (JsonException $error) {
         throw new Reject("cannot decode the body: {$error->getMessage()}");
     }
@@ -151,6 +187,7 @@ function statusOf(Throwable $error): int
 {
     $number = $error instanceof PDOException ? $error->errorInfo[1] ?? 0 : 0;
     return match (true) {
+        $error instanceof Unauthorized => 401,
         $error instanceof Reject, in_array($number, BAD_DATA) => 422,
         $error instanceof Unavailable, in_array($number, UNAVAILABLE) => 503,
         default => 500,

@@ -1,9 +1,11 @@
 """relmq for SQLAlchemy and Flask: send() writes a message, and @handler turns a function into a queue's route.
 
-Copy this file into your service."""
+Copy this file into your service. It uses the token in the variable RELMQ_TOKEN."""
 import functools
+import hmac
 import json
 import logging
+import os
 import re
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -12,16 +14,14 @@ from urllib.parse import unquote
 
 from flask import Response, request
 from sqlalchemy import Connection, Engine, column, insert, table, text
-from sqlalchemy.exc import DBAPIError, SQLAlchemyError, StatementError
+from sqlalchemy.exc import DBAPIError, IntegrityError, SQLAlchemyError, StatementError
 from sqlalchemy.orm import Session, scoped_session
 
+DUPLICATE_KEY = 1062
 # A value is NULL, out of range, malformed or too long, or fails a CHECK.
 BAD_DATA = {1048, 1264, 1265, 1292, 1366, 1406, 3140, 3819, 4025}
 # The server is full or at a limit, is read-only or not ready, or has ended the session.
 UNAVAILABLE = {1021, 1114, 1226, 1047, 1290, 1792, 1836, 3032, 3100, 1053, 1927, 3169, 4031}
-
-CLAIM = text("INSERT INTO message_inbox (consumer, msg_id) VALUES (:inbox, :id)"
-             " ON DUPLICATE KEY UPDATE attempts = attempts + 1")
 
 
 @dataclass(frozen=True)
@@ -40,9 +40,15 @@ class Unavailable(Exception):
     """A service is down. The answer is 503, and the message waits."""
 
 
+class _Unauthorized(Unavailable):
+    """The request lacks the service's token. The answer is 401, and the message waits."""
+
+
 class _HandlerSession(Session):
     def close(self) -> None:
         """Does nothing, because a close inside the function would discard its changes and keep the claim."""
+
+    reset = close
 
 
 Work = Callable[[Session, Message], None]
@@ -74,23 +80,39 @@ def handler(engine: Engine) -> Callable[[Work], Callable[[], Response]]:
         @functools.wraps(work)
         def view() -> Response:
             try:
+                _check_caller()
                 _run_once(engine, work)
             except Exception as error:
                 status, reason = _status_of(error), _reason_of(error)
                 logging.getLogger(__name__).error("message %r: %d: %s", _header("Id"), status, reason,
                                                   exc_info=status == 500)
-                return Response(reason.encode(errors="replace"), status, mimetype="text/plain")
-            return Response(status=204)
+                return _answer(status, reason)
+            return _answer(200)
         return view
     return decorate
 
 
+def _check_caller() -> None:
+    """Lets only a relmq with the token pass. While the token is renewed, the request has the old and the new one."""
+    token = os.environ.get("RELMQ_TOKEN", "").strip().encode()
+    if not token:
+        raise _Unauthorized("the service has no token: set its variable RELMQ_TOKEN")
+    offered = request.headers.get("Relmq-Token", "").split(",")
+    if not any(hmac.compare_digest(each.strip().encode(), token) for each in offered):
+        raise _Unauthorized("the header Relmq-Token lacks the service's RELMQ_TOKEN: put it into the headers_file")
+
+    # Without the first header, relmq would take any 2xx for done, also one that does not come from this file.
+    for name in "X-Relmq-Verdict", "X-Relmq-Inbox", "X-Relmq-Inbox-Id":
+        if not request.headers.get(name):
+            raise Unavailable(f'the request lacks {name}: give the handler "verdict": "required",'
+                              " and let every proxy pass relmq's headers")
+
+
 def _run_once(engine: Engine, work: Work) -> None:
     """Claims the message, runs `work` unless the message is a copy, and commits. On an error it rolls back."""
-    claim = {"inbox": request.headers.get("X-Relmq-Inbox"), "id": request.headers.get("X-Relmq-Inbox-Id")}
-    if not all(claim.values()):
-        raise RuntimeError("the request lacks X-Relmq-Inbox or X-Relmq-Inbox-Id: let every proxy pass these headers")
     payload = request.get_data()
+    if len(payload) < int(request.headers.get("Content-Length") or 1):
+        raise Unavailable("a part of the body is missing: let no middleware read it, and no proxy send it in chunks")
 
     try:
         connection = engine.connect()
@@ -101,12 +123,24 @@ def _run_once(engine: Engine, work: Work) -> None:
         _refuse_autocommit(connection)
         try:
             with connection.begin():
-                if connection.execute(CLAIM, claim).rowcount == 1:
+                if _claim(connection):
                     _run_claimed(connection, work, _decode(payload))
         except DBAPIError as error:
             if _status_of(error) == 503:
                 connection.invalidate()  # its server may no longer be the primary
             raise
+
+
+def _claim(connection: Connection) -> bool:
+    """False: an earlier call has committed this message."""
+    try:
+        connection.execute(text("INSERT INTO message_inbox (consumer, msg_id) VALUES (:inbox, :id)"),
+                           {"inbox": request.headers["X-Relmq-Inbox"], "id": request.headers["X-Relmq-Inbox-Id"]})
+    except IntegrityError as error:
+        if error.orig and error.orig.args[0] == DUPLICATE_KEY:
+            return False
+        raise
+    return True
 
 
 def _run_claimed(connection: Connection, work: Work, message: Message) -> None:
@@ -145,7 +179,16 @@ def _decode(payload: bytes) -> Message:
         raise Reject(f"cannot decode the body: {error}") from error
 
 
+def _answer(status: int, reason: str = "") -> Response:
+    verdict = {200: "done", 422: "reject"}.get(status, "retry")
+    answer = {"verdict": verdict, "inbox_id": request.headers.get("X-Relmq-Inbox-Id", ""), "reason": reason}
+    body = json.dumps(answer, ensure_ascii=False).encode(errors="replace")
+    return Response(body, status=status, content_type="application/json")
+
+
 def _status_of(error: Exception) -> int:
+    if isinstance(error, _Unauthorized):
+        return 401
     if isinstance(error, Reject):
         return 422
     if isinstance(error, Unavailable):

@@ -2,4 +2,4 @@
 GRANT SELECT ON campaigns TO coupons_app;
 GRANT SELECT, INSERT, UPDATE ON coupons TO coupons_app;
 GRANT INSERT ON message_outbox TO coupons_app;                -- to send messages
-GRANT SELECT, INSERT, UPDATE ON message_inbox TO coupons_app; -- to claim the messages that it handles
+GRANT INSERT ON message_inbox TO coupons_app;                 -- to claim the messages that it handles

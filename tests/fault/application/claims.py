@@ -4,17 +4,22 @@ import threading
 import time
 
 import pymysql
+from pymysql.constants import ER
 from session import connect
 
-CLAIM = "INSERT INTO message_inbox (consumer, msg_id) VALUES (%s, %s) ON DUPLICATE KEY UPDATE attempts = attempts + 1"
+CLAIM = "INSERT INTO message_inbox (consumer, msg_id) VALUES (%s, %s)"
 
 this_thread = threading.local()
 
 
 def _claim_and_commit(db: pymysql.Connection, headers: dict[str, str], body: dict[str, int]) -> None:
     with db.cursor() as cursor:
-        changed = cursor.execute(CLAIM, (headers["x-relmq-inbox"], headers["x-relmq-inbox-id"]))
-        if changed == 1:
+        try:
+            cursor.execute(CLAIM, (headers["x-relmq-inbox"], headers["x-relmq-inbox-id"]))
+        except pymysql.IntegrityError as error:
+            if error.args[0] != ER.DUP_ENTRY:
+                raise
+        else:
             cursor.execute("INSERT INTO claimed (stream, seq) VALUES (%s, %s)", (body["stream"], body["seq"]))
     db.commit()
 

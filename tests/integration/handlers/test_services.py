@@ -31,8 +31,9 @@ def create_ship(database):
     claim = re.search(r"(?m)^INSERT INTO message_inbox .*", MANUAL)[0].replace("?, ?", "name, id")
     grant = re.search(r"(?m)^GRANT .*", MANUAL)[0].replace("service", database)
     return (f"CREATE USER {database} ACCOUNT LOCK; {grant}; GRANT INSERT ON shipments TO {database};\nDELIMITER //\n"
-            f"CREATE DEFINER = {database} PROCEDURE ship(name TEXT, id TEXT) BEGIN START TRANSACTION; {claim};"
-            " IF ROW_COUNT() = 1 THEN INSERT INTO shipments VALUES (id); END IF; COMMIT; END//"
+            f"CREATE DEFINER = {database} PROCEDURE ship(name TEXT, id TEXT) BEGIN"
+            " DECLARE EXIT HANDLER FOR 1062 ROLLBACK;"
+            f" START TRANSACTION; {claim}; INSERT INTO shipments VALUES (id); COMMIT; END//"
             f"GRANT EXECUTE ON PROCEDURE ship TO {database}//")
 
 

@@ -3,6 +3,8 @@
 import json
 import re
 
+from pymysql import IntegrityError
+
 from tests.rig import ENV, Case, literal, quick, stack
 from tests.support import manual
 
@@ -97,7 +99,9 @@ class Databases(Case):
         claim = claim.replace("?, ?", "'web', 'm'") + "; SELECT ROW_COUNT()"
         self.assertEqual(self.as_shop(claim.replace("INTO ", f"INTO {self.name}.")), "1")
         self.sql(self.views)
-        self.assertEqual([self.as_shop(claim), self.as_shop(claim.replace("'m'", "'n'"))], ["2", "1"])  # only once
+        with self.assertRaisesRegex(IntegrityError, "1062"):  # only once
+            self.as_shop(claim)
+        self.assertEqual(self.as_shop(claim.replace("'m'", "'n'")), "1")
         self.order(4, table="message_outbox")
         self.until_shipped(4)
 

@@ -4,7 +4,7 @@ open. Each block of SQL is run under REPEATABLE READ, so a new block is checked 
 import itertools
 import re
 
-from pymysql import OperationalError
+from pymysql import IntegrityError, OperationalError
 from pymysql.constants import ER
 
 from tests.rig import Case, quick
@@ -121,9 +121,13 @@ class NeededIndexes(Case):
 
     def test_a_claim_of_an_id_that_is_there(self):
         claim, _ = manual.blocks("docs/guides/HANDLERS.md", "Make an external effect happen once")
-        self.stored_id = 0
         self.sql(runnable(claim))
-        self.check([claim])
+        self.addCleanup(self.sql, "DELETE FROM message_inbox WHERE consumer = '1' AND msg_id = '1'")
+        with self.open_transaction() as user:
+            with self.assertRaises(IntegrityError):
+                user.sql(runnable(claim))
+            self.others_work()
+            user.sql("ROLLBACK")
 
     def test_each_block_that_seeks_a_row_whatever_has_become_of_the_row(self):
         """The server chooses its index by the table's size, and locks gaps where it finds no row."""

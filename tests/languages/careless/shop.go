@@ -3,6 +3,7 @@ package main
 
 import (
 	"database/sql"
+	"io"
 	"log"
 	"net/http"
 	"os"
@@ -35,6 +36,10 @@ func main() {
 		log.Fatal(err)
 	}
 	http.Handle("/messages/prices", Handler(db, onMessage))
+	http.HandleFunc("/drained", func(w http.ResponseWriter, r *http.Request) {
+		io.Copy(io.Discard, r.Body)
+		Handler(db, onMessage)(w, r)
+	})
 	http.HandleFunc("/plain", func(http.ResponseWriter, *http.Request) {
 		db.Exec("INSERT INTO price_history (item, cents) VALUES ('plain', 1)")
 	})

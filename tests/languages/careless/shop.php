@@ -24,6 +24,8 @@ function onMessage(PDO $db, Relmq\Message $message): mixed
         'needs a service' => throw new Relmq\Unavailable('the bank is down'),
         'rolls back' => $db->rollBack(),
         'returns a failure' => false,
+        'silences errors and rolls back' => [$db->setAttribute(PDO::ATTR_ERRMODE, PDO::ERRMODE_SILENT),
+            $db->rollBack(), $db->beginTransaction()],
         'exits' => exit(),
         'exits with 200' => [http_response_code(200), exit()],
         'sets 200 and throws' => [header('HTTP/1.1 200 OK'), throw new Error('too late')],
@@ -41,5 +43,9 @@ if ($_SERVER['REQUEST_URI'] === '/outside') {
 } elseif ($_SERVER['REQUEST_URI'] === '/plain') {
     connect()->exec("INSERT INTO price_history (item, cents) VALUES ('plain', 1)");
 } else {
+    if ($_SERVER['REQUEST_URI'] === '/buffered') {
+        ob_start();
+        echo 'a notice';
+    }
     Relmq\handle(connect(...), onMessage(...));
 }

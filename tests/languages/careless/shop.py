@@ -2,7 +2,7 @@
 import contextlib
 import os
 
-from flask import Flask
+from flask import Flask, request
 from sqlalchemy import create_engine, text
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, scoped_session, sessionmaker
@@ -65,11 +65,20 @@ def on_message(session, message):
         case "closes the session":
             with session:
                 session.add(PriceHistory(item=message.key, cents=2))
+        case "resets the session":
+            session.add(PriceHistory(item=message.key, cents=2))
+            session.reset()
         case "commits and throws":
             session.commit()
             raise OSError(message.body)
         case "sends 100% +":
             send(session, "route", message.key, message.body, type=message.type, exchange="events", id=message.id)
+
+
+@app.post("/drained")
+def drained():
+    request.stream.read()
+    return on_message()
 
 
 app.post("/autocommit", endpoint="autocommit")(

@@ -7,6 +7,8 @@ const { PORT, DB_PORT, DB_NAME, DB_USER, DB_PASSWORD } = process.env;
 const db = knex({
   client: "mysql2",
   connection: { host: "127.0.0.1", port: Number(DB_PORT), database: DB_NAME, user: DB_USER, password: DB_PASSWORD },
+  // As a hook that renames members would do.
+  postProcessResponse: (result) => result?.[0]?.affectedRows ? [{ affected_rows: result[0].affectedRows }] : result,
 });
 
 const onMessage = handler(db, async (trx, { id, type, key, body }) => {
@@ -19,6 +21,8 @@ const onMessage = handler(db, async (trx, { id, type, key, body }) => {
   if (type === "sends without a key") await send(trx, "route", body.missing, body);
   if (type === "rolls back") await trx.rollback();
   if (type === "sends 100% +") await send(trx, "route", key, body, { type, exchange: "events", id });
+  if (type === "commits and throws") throw await trx.commit();
+  if (type === "returns queries") return [2, 3].map((cents) => trx("price_history").insert({ item: key, cents }));
 });
 
 express()

@@ -49,9 +49,25 @@ async def on_message_later(message):
 @csrf_exempt
 @transaction.non_atomic_requests
 def without_autocommit(request):
+    connection.close()
     with mock.patch.dict(connection.settings_dict, AUTOCOMMIT=False):
         return on_message(request)
 
 
+@csrf_exempt
+@transaction.non_atomic_requests
+def with_autocommit_turned_off(request):
+    transaction.set_autocommit(False)
+    return on_message(request)
+
+
+@csrf_exempt
+@transaction.non_atomic_requests
+def drained(request):
+    request.read()
+    return on_message(request)
+
+
 urlpatterns = [path("outside", outside), path("messages/prices", on_message), path("async", on_message_later),
-               path("no-autocommit", without_autocommit)]
+               path("no-autocommit", without_autocommit), path("autocommit-turned-off", with_autocommit_turned_off),
+               path("drained", drained)]

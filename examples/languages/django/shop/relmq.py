@@ -1,19 +1,22 @@
 """relmq for Django: send() writes a message, and @handler turns a function into a queue's view.
 
-Copy this file into one of your apps. It uses the database "default"."""
+Copy this file into one of your apps. It uses the database "default", and the token in the variable RELMQ_TOKEN."""
 import functools
+import hmac
 import json
 import logging
+import os
 import re
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 from urllib.parse import unquote
 
-from django.db import Error, connection, transaction
+from django.db import Error, IntegrityError, connection, transaction
 from django.http import HttpRequest, HttpResponse
 from django.views.decorators.csrf import csrf_exempt
 
+DUPLICATE_KEY = 1062
 # A value is NULL, out of range, malformed or too long, or fails a CHECK.
 BAD_DATA = {1048, 1264, 1265, 1292, 1366, 1406, 3140, 3819, 4025}
 # The server is full or at a limit, is read-only or not ready, or has ended the session.
@@ -36,6 +39,10 @@ class Reject(Exception):
 
 class Unavailable(Exception):
     """A service is down. The answer is 503, and the message waits."""
+
+
+class _Unauthorized(Unavailable):
+    """The request lacks the service's token. The answer is 401, and the message waits."""
 
 
 def send(queue: str, key: str, body: object, *, type: str = "", exchange: str = "", id: str = "") -> None:
@@ -63,6 +70,7 @@ def handler(work: Callable[[Message], None]) -> Callable[[HttpRequest], HttpResp
     @functools.wraps(work)
     def view(request: HttpRequest) -> HttpResponse:
         try:
+            _check_caller(request)
             _run_once(request, work)
         except Exception as error:
             status, reason = _status_of(error), _reason_of(error)
@@ -70,30 +78,48 @@ def handler(work: Callable[[Message], None]) -> Callable[[HttpRequest], HttpResp
                                               exc_info=status == 500)
             if status == 503:
                 connection.close()  # its server may no longer be the primary
-            return HttpResponse(reason.encode(errors="replace"), "text/plain; charset=utf-8", status)
-        return HttpResponse(status=204)
+            return _answer(request, status, reason)
+        return _answer(request, 200)
     return view
+
+
+def _check_caller(request: HttpRequest) -> None:
+    """Lets only a relmq with the token pass. While the token is renewed, the request has the old and the new one."""
+    token = os.environ.get("RELMQ_TOKEN", "").strip().encode()
+    if not token:
+        raise _Unauthorized("the service has no token: set its variable RELMQ_TOKEN")
+    offered = request.headers.get("Relmq-Token", "").split(",")
+    if not any(hmac.compare_digest(each.strip().encode(), token) for each in offered):
+        raise _Unauthorized("the header Relmq-Token lacks the service's RELMQ_TOKEN: put it into the headers_file")
+
+    # Without the first header, relmq would take any 2xx for done, also one that does not come from this file.
+    for name in "X-Relmq-Verdict", "X-Relmq-Inbox", "X-Relmq-Inbox-Id":
+        if not request.headers.get(name):
+            raise Unavailable(f'the request lacks {name}: give the handler "verdict": "required",'
+                              " and let every proxy pass relmq's headers")
 
 
 def _run_once(request: HttpRequest, work: Callable[[Message], None]) -> None:
     """Claims the message, runs `work` unless the message is a copy, and commits. On an error it rolls back."""
-    claim = [request.headers.get("X-Relmq-Inbox"), request.headers.get("X-Relmq-Inbox-Id")]
-    if not all(claim):
-        raise RuntimeError("the request lacks X-Relmq-Inbox or X-Relmq-Inbox-Id: let every proxy pass these headers")
-    if not connection.settings_dict["AUTOCOMMIT"]:
-        raise RuntimeError("atomic() would not commit: remove AUTOCOMMIT=False from the database's settings")
     payload = request.read()  # request.body would refuse more than DATA_UPLOAD_MAX_MEMORY_SIZE
+    if len(payload) < int(request.headers.get("Content-Length") or 1):
+        raise Unavailable("a part of the body is missing: let no middleware read it, and no proxy send it in chunks")
 
     try:
         connection.ensure_connection()
     except Error as error:
         raise Unavailable(f"cannot connect to the database: {_reason_of(error)}") from error
+    if not connection.get_autocommit() and not connection.in_atomic_block:
+        raise RuntimeError("atomic() would not commit: remove AUTOCOMMIT=False and set_autocommit(False)")
 
     with transaction.atomic(durable=True), connection.cursor() as cursor:
-        cursor.execute("INSERT INTO message_inbox (consumer, msg_id) VALUES (%s, %s)"
-                       " ON DUPLICATE KEY UPDATE attempts = attempts + 1", claim)
-        if cursor.rowcount != 1:
-            return
+        try:
+            cursor.execute("INSERT INTO message_inbox (consumer, msg_id) VALUES (%s, %s)",
+                           [request.headers["X-Relmq-Inbox"], request.headers["X-Relmq-Inbox-Id"]])
+        except IntegrityError as error:
+            if error.args[0] == DUPLICATE_KEY:
+                return
+            raise
 
         # If `work` ignores a database error, the server or Django may roll back the claim. Then the release fails.
         cursor.execute("SAVEPOINT relmq_claim")
@@ -119,8 +145,17 @@ def _decode(request: HttpRequest, payload: bytes) -> Message:
         raise Reject(f"cannot decode the body: {error}") from error
 
 
+def _answer(request: HttpRequest, status: int, reason: str = "") -> HttpResponse:
+    verdict = {200: "done", 422: "reject"}.get(status, "retry")
+    answer = {"verdict": verdict, "inbox_id": request.headers.get("X-Relmq-Inbox-Id", ""), "reason": reason}
+    body = json.dumps(answer, ensure_ascii=False).encode(errors="replace")
+    return HttpResponse(body, status=status, content_type="application/json")
+
+
 def _status_of(error: Exception) -> int:
     number = error.args[0] if isinstance(error, Error) and error.args else None
+    if isinstance(error, _Unauthorized):
+        return 401
     if isinstance(error, Reject) or number in BAD_DATA:
         return 422
     if isinstance(error, Unavailable) or number in UNAVAILABLE:

@@ -7,19 +7,19 @@ import (
 	"context"
 	"database/sql"
 	"encoding/json"
+	"errors"
 	"log"
 	"net/http"
 	"os"
 	"strconv"
 
-	_ "github.com/go-sql-driver/mysql"
+	"github.com/go-sql-driver/mysql"
 )
 
 const (
 	address = "$RELMQ_MYSQL_USER:$RELMQ_MYSQL_PASSWORD@tcp(127.0.0.1:$RELMQ_MYSQL_PORT)/relmq_bench" +
 		"?autocommit=0&interpolateParams=true"
-	claim = "INSERT INTO message_inbox (consumer, msg_id) VALUES (?, ?)" +
-		" ON DUPLICATE KEY UPDATE attempts = attempts + 1"
+	claim  = "INSERT INTO message_inbox (consumer, msg_id) VALUES (?, ?)"
 	update = "UPDATE bench_total SET total = total + 1 WHERE name = ?"
 	insert = "INSERT INTO bench_effect (n, business_key, at) VALUES (?, ?, NOW(6))"
 )
@@ -42,8 +42,9 @@ func handle(db *sql.DB, r *http.Request) {
 	session := must(db.Conn(ctx))
 	defer session.Close()
 
-	claimed := must(session.ExecContext(ctx, claim, r.Header.Get("X-Relmq-Inbox"), r.Header.Get("X-Relmq-Inbox-Id")))
-	if must(claimed.RowsAffected()) == 1 {
+	result, err := session.ExecContext(ctx, claim, r.Header.Get("X-Relmq-Inbox"), r.Header.Get("X-Relmq-Inbox-Id"))
+	if isCopy := errors.Is(err, &mysql.MySQLError{Number: 1062}); !isCopy {
+		must(result, err)
 		key := r.Header.Get("X-Relmq-Key")
 		must(session.ExecContext(ctx, update, key))
 		must(session.ExecContext(ctx, insert, body.N, key))

@@ -1,29 +1,33 @@
 // relmq for Spring Boot: send() writes a message, and handle() answers the request of a queue with a function.
-// Copy this file into your service, and change only the name of the package.
+// Copy this file into your service, and change only the name of the package. It uses the token in RELMQ_TOKEN.
 package shop;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.springframework.transaction.TransactionDefinition.PROPAGATION_MANDATORY;
 import static org.springframework.transaction.TransactionDefinition.PROPAGATION_REQUIRES_NEW;
 import static org.springframework.util.StringUtils.hasLength;
 
 import jakarta.servlet.http.HttpServletRequest;
+import java.security.MessageDigest;
 import java.sql.SQLException;
 import java.util.*;
+import javax.sql.DataSource;
 import org.slf4j.LoggerFactory;
+import org.springframework.beans.BeanWrapperImpl;
+import org.springframework.beans.factory.annotation.Value;
+import org.springframework.dao.DuplicateKeyException;
 import org.springframework.http.*;
 import org.springframework.jdbc.core.simple.JdbcClient;
 import org.springframework.stereotype.Component;
 import org.springframework.transaction.*;
-import org.springframework.transaction.annotation.*;
-import org.springframework.transaction.interceptor.TransactionAspectSupport;
-import org.springframework.transaction.support.DefaultTransactionDefinition;
+import org.springframework.transaction.support.*;
 import org.springframework.util.StringUtils;
 import tools.jackson.core.JacksonException;
 import tools.jackson.databind.DeserializationFeature;
 import tools.jackson.databind.ObjectMapper;
 import tools.jackson.databind.exc.InvalidDefinitionException;
 
-/** JdbcClient uses the connection of the current transaction, also that of JPA. */
+/** Works in the transactions of the primary transaction manager, whose database must have relmq's tables. */
 @Component
 public class Relmq {
     // A value is NULL, out of range, malformed or too long, or fails a CHECK.
@@ -60,63 +64,107 @@ public class Relmq {
         public Unavailable(String reason) { super(reason); }
     }
 
+    /** The request lacks the service's token. The answer is 401, and the message waits. */
+    @SuppressWarnings("serial")
+    private static class Unauthorized extends Unavailable {
+        Unauthorized(String reason) { super(reason); }
+    }
+
     private final JdbcClient jdbc;
     private final ObjectMapper json;
     private final PlatformTransactionManager transactions;
+    private final byte[] token;
 
-    Relmq(JdbcClient jdbc, ObjectMapper json, PlatformTransactionManager transactions) {
-        this.jdbc = jdbc;
+    Relmq(ObjectMapper json, PlatformTransactionManager transactions, @Value("${relmq.token:}") String token) {
+        // An injected JdbcClient may have another DataSource, and would then write outside the transaction.
+        var manager = new BeanWrapperImpl(transactions);
+        if (!manager.isReadableProperty("dataSource") || manager.getPropertyValue("dataSource") == null) {
+            throw new IllegalStateException("Relmq needs the transaction manager of a DataSource: add a @Qualifier");
+        }
+
+        this.jdbc = JdbcClient.create((DataSource) manager.getPropertyValue("dataSource"));
         this.json = json;
         this.transactions = transactions;
+        this.token = token.strip().getBytes(UTF_8);
     }
 
     /** Writes a message, which relmq sends if the transaction commits. To keep a key's order, lock its row first. */
-    @Transactional(propagation = Propagation.MANDATORY)
     public void send(String queue, String key, Object body) {
         send(queue, key, body, SendOptions.ofType(""));
     }
 
-    @Transactional(propagation = Propagation.MANDATORY)
     public void send(String queue, String key, Object body, SendOptions options) {
-        // The delayed UPDATEs of JPA must take their locks before the message gets its place.
-        TransactionAspectSupport.currentTransactionStatus().flush();
+        if (isAfterTransaction()) {
+            throw new IllegalTransactionStateException("send() comes after the end of the transaction:"
+                + " use @EventListener, or give @TransactionalEventListener the phase BEFORE_COMMIT");
+        }
 
-        jdbc.sql("INSERT INTO message_outbox (exchange, routing_key, business_key, type, content_type, payload, msg_id)"
-                + " VALUES (:exchange, :queue, :key, :type, 'application/json', :payload, "
-                + (hasLength(options.id()) ? ":id)" : "DEFAULT)"))
-            .param("exchange", options.exchange()).param("queue", queue).param("key", key).param("type", options.type())
-            .param("payload", json.writeValueAsBytes(body)).param("id", options.id()).update();
+        var current = new TransactionTemplate(transactions, new DefaultTransactionDefinition(PROPAGATION_MANDATORY));
+        current.executeWithoutResult(transaction -> {
+            if (TransactionSynchronizationManager.isCurrentTransactionReadOnly()) {
+                throw new IllegalTransactionStateException("send() needs a transaction that writes: remove readOnly");
+            }
+            transaction.flush(); // the delayed UPDATEs of JPA must take their locks before the message gets its place
+
+            jdbc.sql("INSERT INTO message_outbox (exchange, routing_key, business_key, type, content_type, payload,"
+                    + " msg_id) VALUES (:exchange, :queue, :key, :type, 'application/json', :payload, "
+                    + (hasLength(options.id()) ? ":id)" : "DEFAULT)"))
+                .param("exchange", options.exchange()).param("queue", queue).param("key", key)
+                .param("type", options.type()).param("payload", json.writeValueAsBytes(body)).param("id", options.id())
+                .update();
+        });
+    }
+
+    /** While Spring calls the listeners of an ended transaction, it still shows that transaction as active. */
+    private static boolean isAfterTransaction() {
+        return StackWalker.getInstance().walk(frames -> frames.anyMatch(frame ->
+            frame.getClassName().equals(TransactionSynchronizationUtils.class.getName())
+                && frame.getMethodName().startsWith("invokeAfter")));
     }
 
     /** Answers a request, so that work takes effect once for each message. It runs in a new transaction. */
     public <T> ResponseEntity<String> handle(HttpServletRequest request, Class<T> bodyClass, Work<T> work) {
         try {
+            checkCaller(request);
             runOnce(request, bodyClass, work);
-            return ResponseEntity.noContent().build();
+            return answer(request, 200, "done", "");
         } catch (Throwable error) {
             int status = statusOf(error);
             String reason = reasonOf(error);
             LoggerFactory.getLogger(Relmq.class).error("message {}: {}: {}", request.getHeader("X-Relmq-Id"), status,
                 reason, status == 500 ? error : null);
-            return ResponseEntity.status(status).contentType(new MediaType(MediaType.TEXT_PLAIN, UTF_8)).body(reason);
+            return answer(request, status, status == 422 ? "reject" : "retry", reason);
+        }
+    }
+
+    /** Lets only a relmq with the token pass. While the token is renewed, the request has the old and the new one. */
+    private void checkCaller(HttpServletRequest request) {
+        if (token.length == 0) throw new Unauthorized("the service has no token: set its variable RELMQ_TOKEN");
+        String[] offered = Objects.toString(request.getHeader("Relmq-Token"), "").split(",");
+        if (Arrays.stream(offered).noneMatch(each -> MessageDigest.isEqual(each.strip().getBytes(UTF_8), token))) {
+            throw new Unauthorized(
+                "the header Relmq-Token lacks the service's RELMQ_TOKEN: put it into the headers_file");
+        }
+
+        // Without the first header, relmq would take any 2xx for done, also one that does not come from this file.
+        for (String name : List.of("X-Relmq-Verdict", "X-Relmq-Inbox", "X-Relmq-Inbox-Id")) {
+            if (!hasLength(request.getHeader(name))) {
+                throw new Unavailable("the request lacks " + name
+                    + ": give the handler \"verdict\": \"required\", and let every proxy pass relmq's headers");
+            }
         }
     }
 
     /** Claims the message, runs work unless the message is a copy, and commits. On an error it rolls back. */
     private <T> void runOnce(HttpServletRequest request, Class<T> bodyClass, Work<T> work) throws Exception {
-        String inbox = request.getHeader("X-Relmq-Inbox"), id = request.getHeader("X-Relmq-Inbox-Id");
-        if (!hasLength(inbox) || !hasLength(id)) {
-            throw new IllegalStateException(
-                "the request lacks X-Relmq-Inbox or X-Relmq-Inbox-Id: let every proxy pass these headers");
-        }
         byte[] payload = request.getInputStream().readAllBytes();
+        if (payload.length < request.getContentLengthLong()) {
+            throw new Unavailable("a part of the body is missing: let no filter read it");
+        }
 
         TransactionStatus transaction = begin();
         try {
-            int rows = jdbc.sql("""
-                INSERT INTO message_inbox (consumer, msg_id) VALUES (?, ?)
-                ON DUPLICATE KEY UPDATE attempts = attempts + 1""").params(inbox, id).update();
-            if (rows == 1) {
+            if (claim(request)) {
                 // A deadlock rolls back the claim. If work ignores that error, the release of the savepoint fails.
                 jdbc.sql("SAVEPOINT relmq_claim").update();
                 work.run(new Message<>(header(request, "Id"), header(request, "Type"), header(request, "Key"),
@@ -128,6 +176,17 @@ public class Relmq {
             throw error;
         }
         transactions.commit(transaction); // throws if work has marked the transaction as rollback-only
+    }
+
+    /** False: an earlier call has committed this message. */
+    private boolean claim(HttpServletRequest request) {
+        try {
+            jdbc.sql("INSERT INTO message_inbox (consumer, msg_id) VALUES (?, ?)")
+                .params(request.getHeader("X-Relmq-Inbox"), request.getHeader("X-Relmq-Inbox-Id")).update();
+            return true;
+        } catch (DuplicateKeyException _) {
+            return false;
+        }
     }
 
     private TransactionStatus begin() {
@@ -162,7 +221,14 @@ public class Relmq {
         }
     }
 
+    private ResponseEntity<String> answer(HttpServletRequest request, int status, String verdict, String reason) {
+        String id = Objects.toString(request.getHeader("X-Relmq-Inbox-Id"), "");
+        return ResponseEntity.status(status).contentType(new MediaType(MediaType.APPLICATION_JSON, UTF_8))
+            .body(json.writeValueAsString(Map.of("verdict", verdict, "inbox_id", id, "reason", reason)));
+    }
+
     private static int statusOf(Throwable error) {
+        if (error instanceof Unauthorized) return 401;
         for (Throwable cause = error; cause != null; cause = cause.getCause()) {
             int number = cause instanceof SQLException sql ? sql.getErrorCode() : 0;
             boolean isLost = cause instanceof SQLException sql && String.valueOf(sql.getSQLState()).startsWith("08");
