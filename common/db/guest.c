@@ -7,6 +7,9 @@
 #include "base/error.h"
 #include "db/tls.h"
 
+/* The capability CLIENT_SESSION_TRACK, for which the two client libraries have different names. */
+constexpr unsigned long SESSION_TRACKING = 1UL << 23;
+
 /* Uses the status flags that the server sends with every answer. With autocommit off, a transaction is always open. */
 bool relmq__guest_in_transaction(const MYSQL *mysql)
 {
@@ -86,6 +89,22 @@ relmq_code relmq__guest_check(MYSQL *mysql, const char *subject, relmq__error *e
 void relmq__guest_hold(MYSQL *mysql)
 {
 	mysql->server_status |= SERVER_STATUS_IN_TRANS;
+}
+
+/* A proxy that passes no session tracking on lacks the capability, whatever the variable says. */
+relmq_code relmq__guest_sees_use(MYSQL *mysql, bool *sees, relmq__error *err)
+{
+	relmq__db db = relmq__guest_session(mysql);
+	int64_t is_tracked = 0;
+
+	*sees = false;
+	if ((mysql->server_capabilities & SESSION_TRACKING) == 0)
+		return RELMQ_OK;
+
+	relmq__guest_hold(mysql);
+	relmq_code code = relmq__db_number(&db, 0, &is_tracked, err, "SELECT @@session.session_track_schema");
+	*sees = code == RELMQ_OK && is_tracked != 0;
+	return code == RELMQ_EDB && db.class == RELMQ__DB_PERMANENT ? RELMQ_OK : code;
 }
 
 relmq__db relmq__guest_session(MYSQL *mysql)

@@ -24,6 +24,10 @@ bool relmq__guest_in_transaction(const MYSQL *mysql);
  *  connection, where each would commit at once. */
 void relmq__guest_hold(MYSQL *mysql);
 
+/** Asks whether the client library learns of each USE statement, so that MYSQL.db names the current database. If it
+ *  does not, a statement that was prepared earlier may belong to another database. Call inside a transaction. */
+[[nodiscard]] relmq_code relmq__guest_sees_use(MYSQL *mysql, bool *sees, relmq__error *err);
+
 /** Fills `err` with RELMQ_EDB and RELMQ_F_TX_LOST, and with RELMQ_F_RETRY unless the error `number` is permanent. */
 relmq_code relmq__guest_fail(
     const char *subject, unsigned number, const char *state, const char *text, relmq__error *err);

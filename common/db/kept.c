@@ -19,6 +19,7 @@ typedef struct relmq__kept {
 	void *state;
 	relmq_release_fn release;
 	bool is_prepared;
+	bool sees_use;        /* see relmq__guest_sees_use() */
 	char *sql, *database; /* a statement keeps the database that was current when it was prepared */
 } kept;
 
@@ -184,7 +185,17 @@ static relmq_code prepare_statement(MYSQL *tx, const char *sql, MYSQL_STMT **out
 		return relmq__fail_nomem(err);
 
 	MYSQL_STMT *stmt = entry->state;
-	if (!entry->is_prepared || mysql_stmt_errno(stmt) != 0 || has_long_data(stmt)) {
+	bool is_sound = entry->is_prepared && mysql_stmt_errno(stmt) == 0 && !has_long_data(stmt);
+
+	/* Where a USE may go unseen, the statement is prepared for each use. */
+	if (!entry->is_prepared) {
+		entry->sees_use = db->state.tracked;
+		relmq_code code = entry->sees_use ? RELMQ_OK : relmq__guest_sees_use(tx, &entry->sees_use, err);
+		if (code != RELMQ_OK)
+			return code;
+	}
+
+	if (!is_sound || !entry->sees_use) {
 		relmq__db_clear_tls_errors();
 		entry->is_prepared = mysql_stmt_prepare(stmt, sql, (unsigned long) strlen(sql)) == 0;
 	}

@@ -42,11 +42,14 @@ typedef struct row {
 	int64_t delay_us;
 } row;
 
+typedef enum use { USE_NOT_ASKED, USE_SEEN, USE_UNSEEN } use; /* see relmq__guest_sees_use() */
+
 typedef struct prepared {
 	MYSQL_STMT *stmt;                      /* NULL until first use                      */
 	unsigned long connection;              /* mysql_thread_id() that `stmt` was made on */
 	char database[4 * IDENTIFIER_MAX + 1]; /* the connection's current database at that time */
 	size_t rows;
+	use use; /* of that connection */
 } prepared;
 
 struct relmq_outbox {
@@ -200,16 +203,35 @@ static relmq_code prepare_new(const relmq_outbox *ob, prepared *p, bool in_utc, 
 	return code;
 }
 
-/* A prepared statement belongs to one connection, and keeps the database that was current when it was made. */
+/* As far as the client library knows. */
+static const char *current_database(const relmq_outbox *ob)
+{
+	return ob->db->db != NULL ? ob->db->db : "";
+}
+
+/* A prepared statement belongs to one connection, and keeps the database that was current when it was made. If a USE
+ * may have changed that unseen, each add prepares anew. A writer that adds only once never has to ask. */
 static relmq_code prepare(const relmq_outbox *ob, prepared *p, relmq__error *err)
 {
-	const char *database = ob->db->db != NULL ? ob->db->db : "";
-	bool is_usable = p->stmt != NULL && p->connection == mysql_thread_id(ob->db) && p->rows == ob->count;
-	if (is_usable && strcmp(p->database, database) == 0)
+	bool names_database = strchr(ob->table, '.') != NULL;
+	bool is_same_connection = p->stmt != NULL && p->connection == mysql_thread_id(ob->db);
+	bool seems_usable =
+	    is_same_connection && p->rows == ob->count && strcmp(p->database, current_database(ob)) == 0;
+
+	if (seems_usable && !names_database && p->use == USE_NOT_ASKED) {
+		bool sees;
+		relmq_code asked = relmq__guest_sees_use(ob->db, &sees, err);
+		if (asked != RELMQ_OK)
+			return asked;
+		p->use = sees ? USE_SEEN : USE_UNSEEN;
+	}
+	if (seems_usable && p->use != USE_UNSEEN)
 		return RELMQ_OK;
 
-	prepared fresh = { .connection = mysql_thread_id(ob->db), .rows = ob->count };
-	(void) snprintf(fresh.database, sizeof(fresh.database), "%s", database);
+	prepared fresh = { .connection = mysql_thread_id(ob->db),
+		.rows = ob->count,
+		.use = is_same_connection ? p->use : USE_NOT_ASKED };
+	(void) snprintf(fresh.database, sizeof(fresh.database), "%s", current_database(ob));
 	forget_statement(p);
 
 	relmq_code code = prepare_new(ob, &fresh, p == &ob->delayed, err);

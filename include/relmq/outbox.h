@@ -3,13 +3,16 @@
  * OWNERSHIP  Every pointer passed in is borrowed for the duration of the call.
  * THREADS    One thread at a time may use a relmq_outbox and its MYSQL*.
  * BLOCKING   Only relmq_outbox_add(): one round trip, bounded by the connection's own MYSQL_OPT_READ_TIMEOUT and
- *            WRITE_TIMEOUT. There is one more on first use, for a body over 1 MiB, and if the connection's last
- *            call has left the transaction's state unknown, as an error or mysql_stmt_close() does.
+ *            WRITE_TIMEOUT. There is one more on the first and the second use, for a body over 1 MiB, and if the
+ *            connection's last call has left the transaction's state unknown, as an error or mysql_stmt_close() does.
  * NEVER      starts, commits or rolls back a transaction; never reconnects.
  *
  * A pool can keep one writer for each connection. The writer follows mysql_reset_connection(), mysql_change_user(), a
- * new connection in the same MYSQL, and a change to another database that has an outbox. It sees a USE statement only
- * while the server's session_track_schema is on, as by default.
+ * new connection in the same MYSQL, and a change to another database. If that database has no outbox, an add fails. To
+ * keep one outbox for all databases, name the table as "database.message_outbox".
+ *
+ * The writer learns of a USE statement by the server's session_track_schema. If that is off, or a proxy hides it, each
+ * add costs one more round trip. Do not turn the variable off in a session whose writer has been used.
  *
  * This function commits an order together with its message, or neither of them:
  *

@@ -128,6 +128,82 @@ Test(pool, a_message_goes_to_the_outbox_of_the_current_database)
 	cr_expect_eq(mysql_affected_rows(app), 2);
 }
 
+static void expect_no_outbox(void)
+{
+	relmq_msg m = message("x");
+	app_run("START TRANSACTION");
+	for (m.delay_ms = 0; m.delay_ms < 2; m.delay_ms++) {
+		cr_expect_eq(relmq_outbox_add(outbox, &m, NULL, &api_err), RELMQ_EDB);
+		cr_expect_eq(api_err.native, 1146, "%s", api_err.text);
+	}
+	app_run("COMMIT");
+}
+
+static void use_other(void)
+{
+	run_for_other("USE", "");
+}
+
+static void select_other(void)
+{
+	cr_assert_eq(mysql_select_db(app, other), 0, "%s", mysql_error(app));
+}
+
+static void log_in_to_other(void)
+{
+	cr_assert_eq(mysql_change_user(app, settings.user, settings.password, other), 0, "%s", mysql_error(app));
+}
+
+static void connect_to_other(void)
+{
+	connect_again();
+	use_other();
+}
+
+Test(pool, no_change_of_the_database_leaves_a_message_or_a_claim_in_the_former_one)
+{
+	static void (*const changes[])(void) = { use_other, select_other, log_in_to_other, connect_to_other };
+	static const char *const tracking[] = { "SET session_track_schema = ON", "SET session_track_schema = OFF" };
+	int64_t expected = 0;
+	relmq_inbox *inbox;
+	create_other_database();
+	use_a_slot();
+	cr_assert_eq(relmq_inbox_open(&inbox, app, "requests", &api_err), RELMQ_OK);
+
+	for (int i = 0; i < 2 * 2 * 4; i++) {
+		connect_again();
+		app_run(tracking[i % 2]);
+		for (int uses = 0; uses <= i / 2 % 2; uses++, expected += 2)
+			serve_a_request();
+		app_run("START TRANSACTION");
+		cr_expect_eq(relmq_inbox_claim(inbox, "id", 2, &api_err), RELMQ_OK, "%d: %s", i, api_err.text);
+		app_run("ROLLBACK");
+
+		changes[i / 4]();
+		expect_no_outbox();
+		app_run("START TRANSACTION");
+		cr_expect_eq(relmq_inbox_claim(inbox, "id", 2, &api_err), RELMQ_EDB, "%d", i);
+		app_run("COMMIT");
+		cr_expect_eq(rows(), expected, "%d", i);
+	}
+
+	relmq_inbox_close(inbox);
+	cr_expect_eq(number("SELECT COUNT(*) FROM message_inbox"), 0);
+}
+
+Test(pool, a_writer_follows_a_use_that_the_server_does_not_report)
+{
+	create_other_database();
+	run_for_other("CREATE TABLE", ".message_outbox LIKE message_outbox");
+	app_run("SET session_track_schema = OFF");
+	serve_a_request();
+	use_other();
+	serve_a_request();
+	cr_expect_eq(rows(), 2);
+	run_for_other("DELETE FROM", ".message_outbox");
+	cr_expect_eq(mysql_affected_rows(app), 2);
+}
+
 Test(pool, a_database_without_an_outbox_takes_no_message)
 {
 	relmq_msg m = message("x");

@@ -217,6 +217,24 @@ static relmq_verdict use_a_statement_twice(relmq_delivery *d, MYSQL *tx, void *a
 	return RELMQ_DONE;
 }
 
+static relmq_verdict change_the_database_unseen(relmq_delivery *d, MYSQL *tx, void *arg)
+{
+	(void) d, (void) arg;
+	cr_expect(execute(tx, "SELECT * FROM texts"));
+	cr_assert_eq(mysql_query(tx, "USE information_schema"), 0);
+	cr_expect_not(execute(tx, "SELECT * FROM texts"));
+	cr_assert_eq(mysql_select_db(tx, e.name), 0);
+	return RELMQ_DONE;
+}
+
+Test(session_state, a_statement_follows_a_use_that_the_server_does_not_report)
+{
+	const relmq_msg m = { sizeof(m), .routing_key = "orders" };
+	env_sql(&e, "CREATE TABLE texts (t BLOB)");
+	env_sql(&e, "SET session_track_schema = OFF");
+	cr_expect_eq(relmq_test_deliver(change_the_database_unseen, NULL, &m, 1, e.db.mysql, NULL), RELMQ_DONE);
+}
+
 Test(session_state, a_statement_keeps_neither_the_data_nor_the_database_of_its_last_use)
 {
 	const relmq_msg m = { sizeof(m), .routing_key = "orders" };
