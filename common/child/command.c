@@ -53,15 +53,27 @@ static char *find_in_path(const char *name)
 	return NULL;
 }
 
-/* Does a child get this environment variable? Not relmq's passwords, and not the variables with which the child could
- * notify systemd in relmq's name. The OTEL_ variables pass: they are for any program that sends telemetry. */
+/* The headers for a collector of telemetry hold its token, and so may the user part or the query of its address. */
+static bool is_telemetry_secret(const char *variable)
+{
+	const char *value = variable + strcspn(variable, "=");
+	if (strncmp(variable, "OTEL_", strlen("OTEL_")) != 0)
+		return false;
+
+	if (strstr(variable, "_HEADERS=") != NULL)
+		return true;
+	return strstr(variable, "_ENDPOINT=") != NULL && strpbrk(value, "@?") != NULL;
+}
+
+/* Does a child get this environment variable? Not relmq's secrets, and not the variables with which the child could
+ * notify systemd in relmq's name. */
 static bool is_inherited(const char *variable)
 {
 	static const char *const withheld[] = { "NOTIFY_SOCKET=", "WATCHDOG_USEC=", "WATCHDOG_PID=" };
 	for (size_t i = 0; i < sizeof(withheld) / sizeof(withheld[0]); i++)
 		if (strncmp(variable, withheld[i], strlen(withheld[i])) == 0)
 			return false;
-	return !relmq__variables_is_secret(variable);
+	return !relmq__variables_is_secret(variable) && !is_telemetry_secret(variable);
 }
 
 static char **copy_environment(void)

@@ -9,7 +9,7 @@
 typedef struct relmq__child_command { /* read-only after init */
 	char *program;                /* the path at which the program was found */
 	char **argv;                  /* ends with NULL, like `environment`; the strings of both are borrowed */
-	char **environment;           /* relmq's environment without its passwords */
+	char **environment;           /* relmq's environment without its secrets */
 	const char *directory;
 } relmq__child_command;
 

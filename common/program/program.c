@@ -10,12 +10,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <relmq/version.h>
 
+#include "base/failpoint.h"
 #include "base/fit.h"
 #include "base/log.h"
 #include "base/log_json.h"
@@ -274,9 +276,17 @@ static void keep_standard_files(void)
 	}
 }
 
+/* Keeps other processes of the same user out of this one's environment, memory and descriptors. A handler could read
+ * the passwords there, also those of a relay beside its consumer, or of process 1. So every program does this, though
+ * it costs the core dump: a handler could cause and read that too. The library leaves this to its application. */
+static void hide_process(void)
+{
+	(void) prctl(PR_SET_DUMPABLE, (long) RELMQ_FAIL_NUMBER("program.dumpable", 0), 0L, 0L, 0L);
+}
+
 static void warn_unverified(const char *name, const relmq__tls_settings *tls)
 {
-	if (tls->enabled && !tls->verify)
+	if ((tls->enabled || tls->enabled_unset) && !tls->verify)
 		LOG_WARN(program->name, "%s.tls.verify is false: the identity of the server is not checked", name);
 }
 
@@ -527,6 +537,7 @@ int relmq__program_main(const relmq__program *p, int argc, char **argv)
 	call c = { .mode = RUN };
 	program = p;
 
+	hide_process();
 	keep_standard_files();
 	init_if_first();
 	(void) signal(SIGPIPE, SIG_IGN);

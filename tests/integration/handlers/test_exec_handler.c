@@ -298,7 +298,7 @@ Test(exec_handler, a_child_inherits_no_password_or_connection)
 {
 	exec_open(&e, "\"workers\":2", NULL, "");
 	put_numbered(&e, e.queue, 1, 20, 20, NULL);
-	proc p = consumer_start(&e, NULL);
+	proc p = consumer_start(&e, "program.dumpable=1");
 	EVENTUALLY(SOON_MS, inbox_done(&e) == 20);
 	record r = record_read(&e);
 	char *environment = proc_file(r.last, "environ"), *status = proc_file(r.last, "status");

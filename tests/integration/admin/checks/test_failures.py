@@ -28,10 +28,10 @@ class Failures(Checks):
         return self.rows("SELECT id FROM information_schema.processlist"
                          f" WHERE db = DATABASE() AND id <> CONNECTION_ID() AND {condition}")
 
-    def start_waiting_run(self):
+    def start_waiting_run(self, **options):
         """Returns the run, and the pid of its command."""
         self.check([[1]], shell("echo '[1]'; echo $$ >new; mv new pid; exec tail -f /dev/null"))
-        process = self.begin("reconcile")
+        process = self.begin("reconcile", **options)
         self.until((self.folder / "pid").exists)
         return process, int((self.folder / "pid").read_text())
 
@@ -122,7 +122,7 @@ class Failures(Checks):
         self.fails("cannot create a temporary file")
 
     def test_kill_9_leaves_no_file_no_command_and_no_lock(self):
-        process, command = self.start_waiting_run()
+        process, command = self.start_waiting_run(fail="program.dumpable=1")
         self.assertIn(self.spill, [fd.resolve().parent for fd in Path(f"/proc/{process.pid}/fd").iterdir()])
         process.kill()
         self.until(lambda: not is_running(command))

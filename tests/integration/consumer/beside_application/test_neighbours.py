@@ -252,7 +252,7 @@ class Memory(Shop):
             self.sql("INSERT INTO message_outbox (routing_key, payload) VALUES ('first', REPEAT('x', 4 << 20))")
         self.relay()
 
-        consumer = self.start("relmq-consumer")
+        consumer = self.start("relmq-consumer", fail="program.dumpable=1")
         self.until_done(60)
         peak_kib = int(re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{consumer.pid}/status").read_text())[1])
         if not re.search("lib[at]san", Path(f"/proc/{consumer.pid}/maps").read_text()):  # sanitizers need much more

@@ -1,6 +1,7 @@
 /* test_partitions_losses.c - no message is acked whose body was lost from its file, or whose copy the router could not
  * send. */
 #include <stdio.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -24,6 +25,15 @@ static bool empty_file_of_bodies(const proc *p)
 	return false;
 }
 
+/* Like hold_at(), for a consumer whose descriptors the test may see. */
+static hold hold_in_view(const char *point)
+{
+	hold h = hold_at(&e, point, 1);
+	size_t len = strlen(h.fail);
+	(void) snprintf(h.fail + len, sizeof(h.fail) - len, ",program.dumpable=1");
+	return h;
+}
+
 static void lose_two_bodies(proc *p, const hold *h)
 {
 	static char body[BODY_BYTES];
@@ -44,7 +54,7 @@ static void lose_two_bodies(proc *p, const hold *h)
 Test(losses, a_body_that_a_worker_cannot_read_is_delivered_again, QUICK)
 {
 	base.consumer = "\"memory\":0,\"workers\":1,";
-	hold h = hold_at(&e, "consumer.committed", 1);
+	hold h = hold_in_view("consumer.committed");
 	proc p = start(0, h.fail);
 	lose_two_bodies(&p, &h);
 }
@@ -52,7 +62,7 @@ Test(losses, a_body_that_a_worker_cannot_read_is_delivered_again, QUICK)
 Test(losses, a_body_that_the_router_cannot_read_is_delivered_again)
 {
 	base.consumer = "\"memory\":0,";
-	hold h = hold_at(&e, "router.fenced", 1);
+	hold h = hold_in_view("router.fenced");
 	proc p = start_with_all(2, h.fail);
 	lose_two_bodies(&p, &h);
 }

@@ -83,7 +83,7 @@ class Running(Managed):
                 return [path.read_text().strip() for path in Path(f"/proc/{daemon.pid}/task").glob("*/comm")]
             return []
 
-        daemon = self.run_connected()
+        daemon = self.run_connected(RELMQ_FAIL="program.dumpable=1")
         jobs = "relay wire consumer worker failures scheduler reporter inspector watcher alerts reload health"
         self.until(lambda: {f"relmq/{job}" for job in jobs.split()} - set(names()), set())
         unnamed = ["relmq"]
