@@ -146,6 +146,14 @@ static relmq_code read_string(reader *r, const relmq__config_key *k, json_t *val
 	return place_path(r, text, at);
 }
 
+static relmq_code refuse_hidden_url(reader *r, const char *text)
+{
+	if (!relmq__config_has_hidden_url(text))
+		return RELMQ_OK;
+	return relmq__config_refuse(r->err, place(r, NULL),
+	    "%s: --show-config has put (hidden) in place of a part of the URL; write that part there", r->path);
+}
+
 /* Returns milliseconds, or -1 when the value is not a duration that the key allows. */
 static int64_t duration_of(const relmq__config_key *k, json_t *value)
 {
@@ -266,8 +274,10 @@ static relmq_code read_value(reader *r, const relmq__config_key *k, json_t *valu
 
 	switch (k->type) {
 	case RELMQ__CONFIG_STRING:
-	case RELMQ__CONFIG_PATH:
-		return read_string(r, k, value, at);
+	case RELMQ__CONFIG_PATH: {
+		relmq_code rc = read_string(r, k, value, at);
+		return rc == RELMQ_OK ? refuse_hidden_url(r, *(char **) at) : rc;
+	}
 	case RELMQ__CONFIG_SECRET:
 		return read_secret(r, value, at);
 	case RELMQ__CONFIG_BOOL:

@@ -61,6 +61,9 @@ void relmq__config_free(const relmq__config_key *table, void *out);
 /** Appends the values as a JSON object that relmq__config_read() accepts. Secrets show as "(hidden)" or "(none)"; the
  *  reader accepts and ignores these two placeholders. */
 void relmq__config_show(const relmq__config_key *table, const void *in, relmq__buf *out);
+/** Appends the text of relmq__config_show(), with "(hidden)" for the user part and the query of each URL in any value.
+ *  The reader refuses such a URL. */
+void relmq__config_hide_urls(const char *json, relmq__buf *out);
 /** Append the paths of the keys at or below `key` whose values differ between the structs `a` and `b`, with commas
  *  between them. A list counts as one key. */
 void relmq__config_changes(const relmq__config_key *key, const void *a, const void *b, relmq__buf *out);

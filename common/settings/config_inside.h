@@ -19,6 +19,8 @@ const char *relmq__config_advice(const relmq__config_key *k, const json_t *value
 /** The value that a text stands for, in a variable or as a default. If the key's type has no such value, the result
  *  is a string, which the reader refuses. NULL: out of memory. */
 json_t *relmq__config_value(const relmq__config_key *k, const char *text);
+/** Whether relmq__config_hide_urls() has taken a part out of a URL in `text`. */
+bool relmq__config_has_hidden_url(const char *text);
 /** Appends a text such as `unknown key "hots"; did you mean "host"? Allowed here: ...`. */
 void relmq__config_unknown(const relmq__config_key *table, const char *key, relmq__buf *out);
 /** What to do about a value that the key has lost, or with a NULL `value` about a key that is gone. NULL: no release

@@ -1,4 +1,5 @@
 /* settings/config_show.c - prints values as JSON, lists the keys that changed, and writes the text of --help-config. */
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -6,7 +7,9 @@
 #include "settings/config.h"
 #include "settings/config_inside.h"
 
-static const char hidden[] = "(hidden)";
+#define HIDDEN "(hidden)"
+
+static const char hidden[] = HIDDEN;
 static const char none[] = "(none)";
 
 bool relmq__config_is_placeholder(const char *text)
@@ -93,6 +96,13 @@ static bool is_replaced(const relmq__config_key *table, const relmq__config_key 
 	return k->instead != NULL && *(const size_t *) (const void *) (base + other->count_offset) > 0;
 }
 
+/* Where the host decides about TLS, a default that is written out would take that decision from it. */
+static bool is_left_to_host(const relmq__config_key *table, const relmq__config_key *k, const char *base)
+{
+	return (table->flags & RELMQ__CONFIG_BY_HOST) != 0 && relmq__config_is_unset(table, base) &&
+	    relmq__config_is_unset(k, base);
+}
+
 static bool has_short_form(const relmq__config_key *object, const char *base)
 {
 	if ((object->flags & RELMQ__CONFIG_OR_TEXT) == 0)
@@ -113,7 +123,7 @@ static void show_object(const relmq__config_key *table, const char *base, unsign
 	relmq__buf_adds(out, "{");
 
 	for (const relmq__config_key *k = table; k->key != NULL; k++) {
-		if (is_replaced(table, k, base))
+		if (is_replaced(table, k, base) || is_left_to_host(table, k, base))
 			continue;
 		relmq__buf_adds(out, separator);
 		separator = ",";
@@ -173,6 +183,59 @@ void relmq__config_show(const relmq__config_key *table, const void *in, relmq__b
 	relmq__buf_adds(out, "\n");
 }
 
+/* --- URLs --------------------------------------------------------------------------- */
+
+/* The length of a URL's `rest` inside a JSON string. `quote` is a character that ends the URL too. */
+static size_t url_length(const char *rest, char quote)
+{
+	size_t len = 0;
+	while (rest[len] != '\0' && rest[len] != '"' && rest[len] != ' ' && rest[len] != quote) {
+		if (strncmp(rest + len, "\\u00", strlen("\\u00")) == 0) /* a control character, such as a line end */
+			break;
+		len += rest[len] == '\\' ? 2 : 1;
+	}
+	return len;
+}
+
+/* Appends what follows a URL's "://". People do not encode their passwords, so only the last @ is sure to end one. */
+static void add_url_without_secrets(const char *rest, size_t len, relmq__buf *out)
+{
+	const char *at = memrchr(rest, '@', len), *query = memchr(rest, '?', len);
+	if (at != NULL)
+		relmq__buf_adds(out, HIDDEN);
+	if (at != NULL && query != NULL && query < at) /* either the password has a ?, or the query an @ */
+		return;
+
+	const char *from = at != NULL ? at : rest, *end = query != NULL ? query : rest + len;
+	relmq__buf_add(out, from, (size_t) (end - from));
+	if (query != NULL)
+		relmq__buf_adds(out, "?" HIDDEN);
+}
+
+void relmq__config_hide_urls(const char *json, relmq__buf *out)
+{
+	const char *done = json;
+	for (const char *rest; (rest = strstr(done, "://")) != NULL;) {
+		const char *scheme = rest;
+		while (scheme > done && isalnum((unsigned char) scheme[-1]))
+			scheme--;
+		bool is_quoted = scheme > done && scheme[-1] == '\''; /* as in SQL */
+
+		rest += strlen("://");
+		size_t len = url_length(rest, is_quoted ? '\'' : ' ');
+		relmq__buf_add(out, done, (size_t) (rest - done));
+		add_url_without_secrets(rest, len, out);
+		done = rest + len;
+	}
+	relmq__buf_adds(out, done);
+}
+
+bool relmq__config_has_hidden_url(const char *text)
+{
+	const char *rest = strstr(text, "://");
+	return rest != NULL && (strstr(rest, "://" HIDDEN) != NULL || strstr(rest, "?" HIDDEN) != NULL);
+}
+
 /* --- changes ------------------------------------------------------------------------ */
 
 static bool differs(const relmq__config_key *k, const void *a, const void *b)
@@ -191,15 +254,25 @@ static bool differs(const relmq__config_key *k, const void *a, const void *b)
 	return !same;
 }
 
+static void add_change(const relmq__config_key *k, const char *prefix, relmq__buf *out)
+{
+	relmq__buf_addf(out, "%s%s%s", out->len > 0 ? ", " : "", prefix, k->key);
+}
+
 static void list_changes(const relmq__config_key *k, const char *prefix, const char *a, const char *b, relmq__buf *out)
 {
 	if (k->type == RELMQ__CONFIG_OBJECT) {
 		char path[128];
 		(void) snprintf(path, sizeof(path), "%.80s%.40s.", prefix, k->key);
-		for (const relmq__config_key *sub = k->sub; sub->key != NULL; sub++)
-			list_changes(sub, path, a + k->offset, b + k->offset, out);
+		for (const relmq__config_key *sub = k->sub; sub->key != NULL; sub++) {
+			const char *one = a + k->offset, *other = b + k->offset;
+			if (is_left_to_host(k->sub, sub, one) != is_left_to_host(k->sub, sub, other))
+				add_change(sub, path, out);
+			else
+				list_changes(sub, path, one, other, out);
+		}
 	} else if (differs(k, a + k->offset, b + k->offset)) {
-		relmq__buf_addf(out, "%s%s%s", out->len > 0 ? ", " : "", prefix, k->key);
+		add_change(k, prefix, out);
 	}
 }
 
@@ -216,6 +289,10 @@ static void refer_default(const relmq__config_key *k, relmq__buf *out)
 	const char *text = k->fallback != NULL ? k->fallback : "";
 	if ((k->flags & RELMQ__CONFIG_REQUIRED) != 0) {
 		relmq__buf_adds(out, " (required)");
+		return;
+	}
+	if ((k->flags & RELMQ__CONFIG_BY_HOST) != 0) {
+		relmq__buf_adds(out, " (by host)");
 		return;
 	}
 

@@ -27,7 +27,8 @@ enum {                                   /* flags */
 	RELMQ__CONFIG_LINES = 32,        /* STRING: may be written as a list of lines */
 	RELMQ__CONFIG_CODE = 64,         /* STRING: SQL or a program's argument, in which ${NAME} is no mistake */
 	RELMQ__CONFIG_LATE = 128,        /* if absent, a LIST stays empty and a CHOICE -1, for the caller to fill */
-	RELMQ__CONFIG_PARTS = 256        /* STRING: may be written as a list of parts, which become its lines */
+	RELMQ__CONFIG_PARTS = 256,       /* STRING: may be written as a list of parts, which become its lines */
+	RELMQ__CONFIG_BY_HOST = 512      /* a table's first row: no value means the same as the key's absence */
 };
 
 typedef struct relmq__config_key {
@@ -55,6 +56,12 @@ enum { RELMQ__VARIABLE_SIZE = 80, RELMQ__CONFIG_DECIMAL_SIZE = 32 };
 static inline bool relmq__config_is_bare(const relmq__config_key *k)
 {
 	return k->type == RELMQ__CONFIG_INT || k->type == RELMQ__CONFIG_DECIMAL || k->type == RELMQ__CONFIG_BOOL;
+}
+
+/** Has neither the file nor a variable set this key of the struct `base`? False if the struct does not keep that. */
+static inline bool relmq__config_is_unset(const relmq__config_key *k, const void *base)
+{
+	return k->unset_offset != 0 && *(const bool *) ((const char *) base + k->unset_offset);
 }
 
 /** A DECIMAL as the file has it: 500 is "0.5", and 2000 is "2". Returns `text`. */

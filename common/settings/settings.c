@@ -98,8 +98,14 @@ static bool write_out(relmq__buf *text, FILE *out)
 
 bool relmq__settings_show(const relmq__settings *s, FILE *out)
 {
-	relmq__buf text = { 0 };
-	relmq__config_show(relmq__settings_keys, s, &text);
+	relmq__buf whole = { 0 }, text = { 0 };
+	relmq__config_show(relmq__settings_keys, s, &whole);
+	if (whole.failed)
+		text.failed = true;
+	else
+		relmq__config_hide_urls(whole.data, &text);
+
+	relmq__buf_wipe(&whole);
 	return write_out(&text, out);
 }
 

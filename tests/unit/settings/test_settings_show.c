@@ -104,14 +104,11 @@ Test(settings, an_http_handler)
 	cr_expect_eq(s.consumer.queues[0].handler_timeout_ms, 30000);
 	cr_expect_str_eq(s.consumer.queues[0].handler.url, "https://shop/hooks?a=b");
 	cr_expect(s.consumer.queues[0].handler.tls.verify);
-	char *first = shown(&s);
-	cr_assert_eq(load(first, &again, &err), RELMQ_OK, "%s", err.text);
-	char *second = shown(&again);
-	cr_expect_str_eq(first, second);
-	free(first);
-	free(second);
+	char *text = shown(&s);
+	cr_expect_not_null(strstr(text, "\"https://shop/hooks?(hidden)\""));
+	cr_expect_eq(load(text, &again, &err), RELMQ_ECONFIG);
+	free(text);
 	relmq__settings_free(&s);
-	relmq__settings_free(&again);
 }
 
 Test(settings, what_is_not_in_force_is_not_shown)
