@@ -36,7 +36,8 @@ static void add_program(relmq__buf *out, const relmq__mysql_settings *s)
 	}
 }
 
-/* Both clients would log in at a server without TLS. MariaDB's refuses that only if it checks the server's name. */
+/* Both clients would log in at a server without TLS. MariaDB's refuses that only if it verifies certificate and name,
+ * so it must do that even where relmq does not. */
 static void add_tls(relmq__buf *out, const relmq__tls_settings *t)
 {
 	if (!t->verify)
@@ -44,7 +45,8 @@ static void add_tls(relmq__buf *out, const relmq__tls_settings *t)
 	else if (t->any_name)
 		relmq__buf_adds(out, " --loose-ssl-mode=VERIFY_CA");
 	else
-		relmq__buf_adds(out, " --loose-ssl-mode=VERIFY_IDENTITY --loose-ssl-verify-server-cert");
+		relmq__buf_adds(out, " --loose-ssl-mode=VERIFY_IDENTITY");
+	relmq__buf_adds(out, " --loose-ssl-verify-server-cert");
 
 	if (t->verify)
 		add(out, " --ssl-ca=", is_set(t->ca_file) ? t->ca_file : relmq__tls_system_file());
@@ -68,8 +70,9 @@ void relmq__shell_mysql(
 		relmq__buf_addf(out, " --port=%lld", (long long) server.port);
 	}
 
-	if (s->tls.enabled)
-		add_tls(out, &s->tls);
+	const relmq__tls_settings tls = relmq__tls_of_database(s, server.name);
+	if (tls.enabled)
+		add_tls(out, &tls);
 
 	add(out, " --user=", s->user);
 	add(out, " --database=", s->database);

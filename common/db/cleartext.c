@@ -1,11 +1,12 @@
 /* db/cleartext.c - restricts the authentication plugins of each client library. */
 #include "db/cleartext.h"
 
-#include <arpa/inet.h>
 #include <errmsg.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
+
+#include "base/host.h"
+#include "settings/tls.h"
 
 #if defined(MARIADB_BASE_VERSION) || defined(LIBMARIADB)
 enum { PLUGIN_NOT_ALLOWED = 5010 };
@@ -49,17 +50,10 @@ bool relmq__cleartext_was_refused(MYSQL *mysql)
 }
 #endif
 
-static bool is_loopback(const char *host)
-{
-	struct in_addr v4;
-	struct in6_addr v6;
-	if (inet_pton(AF_INET, host, &v4) == 1)
-		return ntohl(v4.s_addr) >> 24 == IN_LOOPBACKNET;
-	return inet_pton(AF_INET6, host, &v6) == 1 ? IN6_IS_ADDR_LOOPBACK(&v6) : strcasecmp(host, "localhost") == 0;
-}
-
+/* TLS that nobody has asked for does not count unless it verifies: anybody could answer in the server's place. */
 bool relmq__cleartext_is_allowed(const relmq__mysql_settings *s, const char *host)
 {
+	const relmq__tls_settings tls = relmq__tls_of_database(s, host);
 	bool by_socket = s->socket != NULL && s->socket[0] != '\0';
-	return by_socket || is_loopback(host) || s->tls.enabled;
+	return by_socket || relmq__host_is_loopback(host) || s->tls.enabled || (tls.enabled && tls.verify);
 }

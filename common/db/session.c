@@ -21,6 +21,7 @@
 #include "db/client.h"
 #include "db/tls.h"
 #include "settings/login.h"
+#include "settings/tls.h"
 
 /* --- errors ------------------------------------------------------------------------ */
 
@@ -371,17 +372,27 @@ static bool is_refused(MYSQL *mysql)
 static const char *describe(const relmq__db *db, const char *remark, char *doing, size_t size)
 {
 	const relmq__mysql_settings *s = db->settings;
-	bool named = s->tls.enabled && s->tls.verify && !s->tls.any_name;
+	const relmq__tls_settings tls = relmq__tls_of_database(s, db->hosts.name);
+	bool named = tls.enabled && tls.verify && !tls.any_name;
 	(void) relmq__fit_text(doing, size, "connect to %s as %s%s%s%s%s", db->hosts.text, s->user, remark,
 	    named ? " (TLS, certificate for " : "", named ? db->hosts.name : "", named ? ")" : "");
 	return doing;
 }
 
-static relmq_code log_in(relmq__db *db, const relmq__login *login, bool in_cleartext, relmq__error *err)
+static const char *explain_no_tls(const relmq__mysql_settings *s)
+{
+	if (s->tls.enabled)
+		return "the server does not offer TLS: turn it on there, or in the proxy before it";
+	return "the server does not offer TLS: turn it on there, or allow payloads in the clear by "
+	       "mysql.tls.enabled = false, in a URL ?ssl-mode=DISABLED";
+}
+
+static relmq_code log_in(relmq__db *db, const relmq__login *login, const relmq__tls_settings *tls, relmq__error *err)
 {
 	char doing[320];
 	const relmq__mysql_settings *s = db->settings;
 	bool by_socket = given(s->socket);
+	bool in_cleartext = relmq__cleartext_is_allowed(s, db->hosts.name);
 
 	(void) pthread_once(&library_once, start_library);
 	db->mysql = library_failed == 0 ? mysql_init(NULL) : NULL;
@@ -398,23 +409,23 @@ static relmq_code log_in(relmq__db *db, const relmq__login *login, bool in_clear
 	}
 
 	set_options(db->mysql, s);
-	relmq__db_set_tls(db->mysql, &s->tls);
+	relmq__db_set_tls(db->mysql, tls);
 	relmq__cleartext_set(db->mysql, in_cleartext);
 
 	relmq__db_announce_wait(db);
 	bool bounded;
-	bool connected = relmq__db_connect(db->mysql, s, login->password, by_socket ? NULL : db->hosts.name,
+	bool connected = relmq__db_connect(db->mysql, s, tls, login->password, by_socket ? NULL : db->hosts.name,
 	    by_socket ? 0 : (unsigned) db->hosts.port, &bounded);
 	(void) describe(db, is_refused(db->mysql) ? login->remark : "", doing, sizeof(doing));
 
 	if (bounded)
 		return fail_as(db, CR_SERVER_LOST, "HY000", doing, "no TLS handshake within connect_timeout", err);
-	if (relmq__db_lacks_tls(db->mysql, &s->tls))
-		return fail_as(db, CR_SSL_CONNECTION_ERROR, "HY000", doing,
-		    "the server does not offer TLS: turn it on there, or in the proxy before it", err);
+	if (relmq__db_lacks_tls(db->mysql, tls))
+		return fail_as(db, CR_SSL_CONNECTION_ERROR, "HY000", doing, explain_no_tls(s), err);
 	if (!connected && !in_cleartext && relmq__cleartext_was_refused(db->mysql))
 		return fail_as(db, CR_AUTH_PLUGIN_CANNOT_LOAD, "HY000", doing,
-		    "the server asks for the password in cleartext: set mysql.tls.enabled, or use a socket", err);
+		    "the server asks for the password in cleartext: set mysql.tls.enabled to true, or use a socket",
+		    err);
 	if (!connected)
 		return fail_last(db, doing, err);
 
@@ -426,20 +437,20 @@ static relmq_code log_in_with_any(relmq__db *db, relmq__error *err)
 {
 	relmq__login login;
 	relmq__login_mysql(&login, db->settings);
-	bool in_cleartext = relmq__cleartext_is_allowed(db->settings, db->hosts.name);
-	relmq_code code = log_in(db, &login, in_cleartext, err);
+	const relmq__tls_settings tls = relmq__tls_of_database(db->settings, db->hosts.name);
+	relmq_code code = log_in(db, &login, &tls, err);
 
 	while (code != RELMQ_OK && is_refused(db->mysql) && relmq__login_next(&login)) {
 		RELMQ_FAIL_POINT("db.login_refused");
 		relmq__db_close(db);
 		db->class = RELMQ__DB_OK;
-		code = log_in(db, &login, in_cleartext, err);
+		code = log_in(db, &login, &tls, err);
 	}
 
 	if (code == RELMQ_OK)
 		relmq__login_note_success(&login);
 	else
-		relmq__login_blame_certificate(&db->settings->tls, "mysql", err);
+		relmq__login_blame_certificate(&tls, "mysql", err);
 	relmq__login_end(&login);
 	return code;
 }

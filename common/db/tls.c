@@ -163,12 +163,12 @@ static int wait_in_login(my_socket socket, my_bool is_read, int timeout_ms)
 	return 0;
 }
 
-bool relmq__db_connect(
-    MYSQL *mysql, const relmq__mysql_settings *s, const char *password, const char *host, unsigned port, bool *bounded)
+bool relmq__db_connect(MYSQL *mysql, const relmq__mysql_settings *s, const relmq__tls_settings *t, const char *password,
+    const char *host, unsigned port, bool *bounded)
 {
 	*bounded = false; /* the library bounds the handshake itself */
 	(void) mysql_optionsv(mysql, MARIADB_OPT_IO_WAIT, wait_in_login);
-	if (!connect_directly(mysql, s, password, s->tls.enabled ? respelled(host) : host, port))
+	if (!connect_directly(mysql, s, password, t->enabled ? respelled(host) : host, port))
 		return false;
 	(void) mysql_optionsv(mysql, MARIADB_OPT_IO_WAIT, NULL);
 	return true;
@@ -219,14 +219,14 @@ static bool start_bound(bound *b, pthread_t *thread)
 /* Over TCP, Oracle's library also uses TLS unasked if the server offers it, so that handshake needs a bound too. The
  * bound is then three times as long: the library's own time-outs for the connection and the greeting must expire first,
  * or their errors would be blamed on TLS. */
-bool relmq__db_connect(
-    MYSQL *mysql, const relmq__mysql_settings *s, const char *password, const char *host, unsigned port, bool *bounded)
+bool relmq__db_connect(MYSQL *mysql, const relmq__mysql_settings *s, const relmq__tls_settings *t, const char *password,
+    const char *host, unsigned port, bool *bounded)
 {
 	pthread_t thread;
-	bound b = { .mysql = mysql, .ms = s->connect_timeout_ms * (s->tls.enabled ? 1 : 3) };
+	bound b = { .mysql = mysql, .ms = s->connect_timeout_ms * (t->enabled ? 1 : 3) };
 
 	*bounded = false;
-	if ((!s->tls.enabled && host == NULL) || !start_bound(&b, &thread))
+	if ((!t->enabled && host == NULL) || !start_bound(&b, &thread))
 		return connect_directly(mysql, s, password, host, port);
 
 	bool connected = connect_directly(mysql, s, password, host, port);

@@ -10,12 +10,13 @@
 
 #include "settings/settings.h"
 
-/** Sets the connection's TLS options. Call before relmq__db_connect(). */
+/** Sets the connection's TLS options. Each `t` here is a result of relmq__tls_of_database().
+ *  Call before relmq__db_connect(). */
 void relmq__db_set_tls(MYSQL *mysql, const relmq__tls_settings *t);
 /** mysql_real_connect(), with connect_timeout also for the TLS handshake, where Oracle's client would wait for ever.
  *  `*bounded` is true when that time-out ended the attempt. */
-bool relmq__db_connect(
-    MYSQL *mysql, const relmq__mysql_settings *s, const char *password, const char *host, unsigned port, bool *bounded);
+bool relmq__db_connect(MYSQL *mysql, const relmq__mysql_settings *s, const relmq__tls_settings *t, const char *password,
+    const char *host, unsigned port, bool *bounded);
 /** Call after relmq__db_connect(), whatever its result. True: the settings ask for TLS, and the server offers none. */
 bool relmq__db_lacks_tls(const MYSQL *mysql, const relmq__tls_settings *t);
 /** Clears this thread's OpenSSL errors; call before using a connection after other code has run. A client library

@@ -2,7 +2,6 @@
  * Retry-After. */
 #include "http/client.h"
 
-#include <arpa/inet.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,6 +14,7 @@
 #include "base/base64.h"
 #include "base/decimal.h"
 #include "base/fit.h"
+#include "base/host.h"
 #include "base/instant.h"
 #include "base/minmax.h"
 #include "base/redact.h"
@@ -200,21 +200,21 @@ CURL *relmq__http_new(const relmq__tls_settings *tls)
 	return NULL;
 }
 
-/* libcurl has the host in its usual spelling, with brackets around an address of IPv6. */
-static bool is_on_loopback(const char *url)
+/* libcurl has the host in its usual spelling, with brackets around an address of IPv6. A name below localhost counts
+ * too, because no proxy could reach it. */
+bool relmq__http_is_on_loopback(const char *url)
 {
 	char *host = NULL;
 	CURLU *parts = curl_url();
 	bool has_host = parts != NULL && curl_url_set(parts, CURLUPART_URL, url, 0) == CURLUE_OK &&
 	    curl_url_get(parts, CURLUPART_HOST, &host, 0) == CURLUE_OK;
 
-	struct in_addr v4;
 	bool is_local = false;
-	if (has_host && inet_pton(AF_INET, host, &v4) == 1) {
-		is_local = ntohl(v4.s_addr) >> 24 == IN_LOOPBACKNET;
-	} else if (has_host) {
+	if (has_host) {
 		const char *dot = strrchr(host, '.');
-		is_local = strcmp(host, "[::1]") == 0 || strcasecmp(dot != NULL ? dot + 1 : host, "localhost") == 0;
+		host[strcspn(host, "]")] = '\0';
+		is_local = relmq__host_is_loopback(host + strspn(host, "[")) ||
+		    (dot != NULL && strcasecmp(dot, ".localhost") == 0);
 	}
 
 	curl_free(host);
@@ -225,7 +225,7 @@ static bool is_on_loopback(const char *url)
 bool relmq__http_set_url(CURL *easy, const char *url)
 {
 	return RELMQ__HTTP_SET(easy, URL, url) &&
-	    relmq__http_set_text(easy, CURLOPT_NOPROXY, is_on_loopback(url) ? "*" : NULL);
+	    relmq__http_set_text(easy, CURLOPT_NOPROXY, relmq__http_is_on_loopback(url) ? "*" : NULL);
 }
 
 bool relmq__http_server(const char *url, char out[RELMQ__HTTP_SERVER_SIZE])

@@ -16,6 +16,8 @@ enum { RELMQ__HTTP_SERVER_SIZE = 300, RELMQ__HTTP_FAILURE_SIZE = 400 };
  *  because the address decides that; `tls` may be NULL for an http:// address. The caller frees the handle with
  *  curl_easy_cleanup(). NULL: out of memory, or libcurl lacks an option. */
 CURL *relmq__http_new(const relmq__tls_settings *tls);
+/** Whether the URL's host is on this machine's loopback. */
+bool relmq__http_is_on_loopback(const char *url);
 /** Sets the address. The environment's proxy does not apply to loopback, where it would reach its own machine. */
 bool relmq__http_set_url(CURL *easy, const char *url);
 /** For one of many handles: new connections share the parsed CA certificates, which are read again after `seconds`. */

@@ -24,8 +24,10 @@ const relmq__check_server *relmq__settings_server(const relmq__settings *s, cons
 relmq_code relmq__settings_server_password(const relmq__check_server *server, char **password, relmq__error *err)
 {
 	char why[RELMQ__TLS_TEXT_SIZE];
+	const relmq__tls_settings tls = relmq__tls_of_database(&server->mysql, NULL);
+
 	*password = NULL;
-	if (!relmq__tls_check(&server->mysql.tls, why))
+	if (!relmq__tls_check(&tls, why))
 		return relmq__config_refuse(err, server->name, "mysql.tls.%s", why);
 	return relmq__config_secret(
 	    password, server->mysql.password_file, NULL, server->name, "mysql.password_file", err);

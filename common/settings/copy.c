@@ -41,6 +41,8 @@ static bool copy_value(const relmq__config_key *key, char *to, const char *from)
 {
 	void *copy = to + key->offset;
 	const void *value = from + key->offset;
+	if (key->unset_offset != 0)
+		memcpy(to + key->unset_offset, from + key->unset_offset, sizeof(bool));
 
 	switch (key->type) {
 	case RELMQ__CONFIG_STRING:

@@ -34,7 +34,7 @@ static void add_key(relmq__buf *b, const relmq__config_key *k)
 
 	relmq__json_object(b, k->key);
 	relmq__json_string(b, "description", k->type == RELMQ__CONFIG_OBJECT ? k->help : help.data);
-	if (k->type != RELMQ__CONFIG_OBJECT && (k->flags & RELMQ__CONFIG_REQUIRED) == 0)
+	if (k->type != RELMQ__CONFIG_OBJECT && (k->flags & (RELMQ__CONFIG_REQUIRED | RELMQ__CONFIG_BY_HOST)) == 0)
 		add_default(b, "default", k);
 	add_type(b, k);
 	relmq__json_end_object(b);

@@ -7,9 +7,11 @@ static const char *const tls_versions[] = { "1.2", "1.3", NULL };
 
 const relmq__config_key relmq__tls_keys[] = {
 	/* `enabled` must stay first: an http handler skips this row, because its URL decides about TLS. */
-	{ "enabled", BOOL(tls_settings, enabled), .fallback = "false",
-	    .help = "Require TLS, with no fallback to an unencrypted connection" },
-	{ "verify", BOOL(tls_settings, verify), .fallback = "true",
+	{ "enabled", BOOL(tls_settings, enabled), UNSET(tls_settings, enabled), .fallback = "false",
+	    .flags = RELMQ__CONFIG_BY_HOST,
+	    .help = "true: require TLS, with no fallback. false: allow an unencrypted connection. Without this key, "
+	            "only loopback is unencrypted: another database must offer TLS, and another broker is refused" },
+	{ "verify", BOOL(tls_settings, verify), UNSET(tls_settings, verify), .fallback = "true",
 	    .help = "Verify the server's certificate and host name" },
 	{ "ca_file", FILE_AT(tls_settings, ca_file), .fallback = "",
 	    .help = "PEM file of trusted certificate authorities; empty: the system's" },
@@ -50,7 +52,8 @@ const relmq__config_key relmq__tls_keys[] = {
 	{ "write_timeout", DURATION(mysql_settings, write_timeout_ms), .fallback = "30s", .min = SECOND, \
 	    .max = 60 * MINUTE, .help = "Time-out for sending a statement; rounded up to whole seconds" }, \
 	{ "tls", SECTION(mysql_settings, tls, relmq__tls_settings), .sub = relmq__tls_keys, \
-	    .help = "TLS for the database" }
+	    .help = "TLS for the database. Without enabled, any other key here turns TLS on, and the certificate is " \
+	            "verified only if verify or ca_file is set" }
 /* clang-format on */
 
 const relmq__config_key relmq__mysql_keys[] = {

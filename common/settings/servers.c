@@ -58,13 +58,15 @@ static relmq_code check_address(
 relmq_code relmq__settings_check_servers(const relmq__settings *s, const char *file, relmq__error *err)
 {
 	const relmq__rabbitmq_settings *r = &s->rabbitmq;
+	const relmq__tls_settings database_tls = relmq__tls_of_database(&s->mysql, NULL);
+
 	relmq_code rc = check_address(&s->mysql, "mysql", file, err);
 	if (rc == RELMQ_OK)
 		rc = relmq__settings_check_host(r->host, r->port, "rabbitmq", file, err);
 	if (rc == RELMQ_OK)
 		rc = check_hosts(r->hosts, r->host_count, "rabbitmq", file, err);
 	if (rc == RELMQ_OK)
-		rc = check_tls(&s->mysql.tls, "mysql", file, err);
+		rc = check_tls(&database_tls, "mysql", file, err);
 	if (rc == RELMQ_OK)
 		rc = check_tls(&r->tls, "rabbitmq", file, err);
 

@@ -1,17 +1,80 @@
-/* settings/tls.c - tests that the TLS files can be read, and looks for the system's certificate authorities. */
+/* settings/tls.c - applies the rule of loopback, reads the TLS files, and looks for the system's authorities. */
 #include "settings/tls.h"
 
 #include <openssl/x509.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <unistd.h>
 
 #include "base/buf.h"
 #include "base/fit.h"
+#include "base/host.h"
 #include "settings/config.h"
 
 enum { PEM_MAX = 1 << 20 };
+
+/* --- whether a connection has TLS ----------------------------------------------------------- */
+
+static bool is_set(const char *text)
+{
+	return text != NULL && text[0] != '\0';
+}
+
+bool relmq__tls_has_keys(const relmq__tls_settings *t)
+{
+	return !t->verify_unset || t->any_name || t->min_version != RELMQ__TLS_1_2 || is_set(t->ca_file) ||
+	    is_set(t->cert_file) || is_set(t->key_file);
+}
+
+relmq__tls_settings relmq__tls_of_database(const relmq__mysql_settings *s, const char *host)
+{
+	relmq__tls_settings t = s->tls;
+	if (t.enabled || !t.enabled_unset || is_set(s->socket))
+		return t;
+
+	bool is_local = host == NULL || relmq__host_is_loopback(host);
+	t.enabled = !is_local || relmq__tls_has_keys(&t);
+	if (t.verify_unset) /* most servers have a certificate that they have made themselves */
+		t.verify = is_set(t.ca_file);
+	return t;
+}
+
+bool relmq__tls_leaves_loopback(const relmq__servers *servers)
+{
+	relmq__hosts each = { 0 };
+	for (size_t i = 0; i == 0 || i < servers->count; i++) {
+		relmq__hosts_pick(&each, servers, false);
+		if (!relmq__host_is_loopback(each.name))
+			return true;
+		relmq__hosts_leave(&each);
+	}
+	return false;
+}
+
+relmq_code relmq__tls_check_broker(const relmq__settings *s, const char *file, relmq__error *err)
+{
+	const relmq__rabbitmq_settings *r = &s->rabbitmq;
+	if (s->broker == RELMQ__BROKER_NONE || r->tls.enabled || !r->tls.enabled_unset)
+		return RELMQ_OK;
+
+	const char *why = NULL;
+	bool keys_are_for_api = strncasecmp(r->management_url, "https:", strlen("https:")) == 0;
+	if (relmq__tls_leaves_loopback(&(relmq__servers){ r->hosts, r->host_count, r->host, r->port }))
+		why = "the broker is beyond loopback";
+	else if (is_set(r->server_name) || (relmq__tls_has_keys(&r->tls) && !keys_are_for_api))
+		why = "other keys of TLS are set";
+	if (why == NULL)
+		return RELMQ_OK;
+
+	return relmq__config_refuse(err, file != NULL ? file : "configuration",
+	    "rabbitmq.tls.enabled: is missing, and %s; set true (or amqps://) for TLS, or false (or amqp://) to send "
+	    "password and payloads in the clear",
+	    why);
+}
+
+/* --- the files ------------------------------------------------------------------------------ */
 
 static bool readable(const char *key, const char *path, relmq__buf *text, char *why)
 {

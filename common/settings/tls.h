@@ -1,5 +1,8 @@
-/* settings/tls.h - TLS files for the database and the broker: checks the configured files and finds the system's
- * authorities. Opens no connection. */
+/* settings/tls.h - TLS for the database and the broker: decides whether a connection needs it, checks the configured
+ * files, and finds the system's authorities. Opens no connection.
+ *
+ * Beyond loopback nothing passes unencrypted unless the configuration says so. If it does not say, a database gets TLS
+ * as with MySQL's ssl-mode=REQUIRED. A broker is refused, because its TLS has a port of its own. */
 #ifndef RELMQ_SETTINGS_TLS_H
 #define RELMQ_SETTINGS_TLS_H
 
@@ -8,9 +11,21 @@
 #include <relmq/error.h>
 
 #include "base/error.h"
+#include "settings/hosts.h"
 #include "settings/values.h"
 
 enum { RELMQ__TLS_TEXT_SIZE = RELMQ__ERROR_TEXT_SIZE };
+
+/** Whether a key other than `enabled` asks for something of TLS. */
+bool relmq__tls_has_keys(const relmq__tls_settings *t);
+/** The TLS of a connection to `host`, one of the database's servers. The result borrows from `s`. With `host` NULL:
+ *  as for a server on loopback. */
+relmq__tls_settings relmq__tls_of_database(const relmq__mysql_settings *s, const char *host);
+/** Whether one of the servers is not on loopback. */
+bool relmq__tls_leaves_loopback(const relmq__servers *servers);
+/** Refuses a broker that needs a word about TLS and has none. Call when all URLs and variables are applied. `file` may
+ *  be NULL. */
+[[nodiscard]] relmq_code relmq__tls_check_broker(const relmq__settings *s, const char *file, relmq__error *err);
 
 /** Checks the TLS files at the start, so that a bad file does not first show at a reconnect. False: `why` names the key
  *  and the problem. An encrypted key is refused, because a daemon cannot ask for a passphrase. */

@@ -326,7 +326,14 @@ static relmq_code take_tls(parts *p, relmq__tls_settings *t)
 		.ca_file = either(p->ca_file, t->ca_file),
 		.cert_file = either(p->cert_file, t->cert_file),
 		.key_file = either(p->key_file, t->key_file) };
-	bool cannot_verify = (p->tls_options & RELMQ__URI_ANY_SERVER) != 0 && !t->enabled && would.ca_file[0] == '\0';
+	bool file_has_tls = t->enabled || (t->enabled_unset && !t->verify_unset);
+	bool cannot_verify = (p->tls_options & RELMQ__URI_ANY_SERVER) != 0 && !file_has_tls && would.ca_file[0] == '\0';
+
+	bool opts_out = !would.enabled && (p->tls_options & RELMQ__URI_CLEAR) != 0;
+	if (opts_out && t->enabled_unset) {
+		t->enabled_unset = false;
+		report(p, "tls.enabled");
+	}
 
 	if (!would.enabled)
 		return RELMQ_OK;
@@ -334,9 +341,11 @@ static relmq_code take_tls(parts *p, relmq__tls_settings *t)
 		return relmq__uri_refuse(p, "query", why);
 
 	t->enabled = true;
+	t->enabled_unset = false;
 	report(p, "tls.enabled");
 	if ((p->tls_options & (RELMQ__URI_VERIFY | RELMQ__URI_NO_VERIFY)) != 0 || cannot_verify) {
 		t->verify = (p->tls_options & RELMQ__URI_VERIFY) != 0;
+		t->verify_unset = false;
 		report(p, "tls.verify");
 	}
 
@@ -372,9 +381,10 @@ static void take_servers(parts *p, char **host, char ***hosts, size_t *count, in
 static relmq_code apply_rabbitmq(const char *uri, relmq__rabbitmq_settings *s, relmq__uri_report *to, relmq__error *err)
 {
 	bool tls = begins_with(uri, AMQPS_SCHEMES) > 0;
-	parts p = {
-		.scheme = tls ? "amqps" : "amqp", .tls_options = tls ? RELMQ__URI_TLS : 0, .report = to, .err = err
-	};
+	parts p = { .scheme = tls ? "amqps" : "amqp",
+		.tls_options = tls ? RELMQ__URI_TLS : RELMQ__URI_CLEAR,
+		.report = to,
+		.err = err };
 
 	relmq_code rc = parse(&p, uri);
 	if (rc == RELMQ_OK && p.path == NULL) {
@@ -470,5 +480,5 @@ relmq_code relmq__uri_configure(relmq__settings *s, const char *file, const char
 		rc = relmq__uri_rabbitmq(amqp_uri, &s->rabbitmq, err);
 	if (rc == RELMQ_OK && mysql_dsn != NULL)
 		rc = relmq__uri_mysql(mysql_dsn, &s->mysql, err);
-	return rc;
+	return rc == RELMQ_OK ? relmq__tls_check_broker(s, file, err) : rc;
 }

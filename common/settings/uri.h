@@ -7,6 +7,7 @@
  *     jdbc:mysql://host1:port,host2:port/database?user=app&password=secret&sslMode=VERIFY_IDENTITY
  *
  * amqps is TLS, on port 5671 if none is named; for mysql the query turns TLS on. uri_query.c lists the parameters.
+ * amqp:// and ssl-mode=DISABLED count as "enabled": false if the settings lack that key.
  *
  * Every part may be left out and then keeps what the settings have (TLS too: amqp:// does not
  * turn TLS off; a host takes the place of a whole list), except the vhost: no

@@ -12,14 +12,15 @@ typedef struct relmq__uri_report { /* the caller zeroes and frees it */
 
 enum { /* what an address says about TLS */
 	RELMQ__URI_TLS = 1,
-	RELMQ__URI_PLAIN = 2,
+	RELMQ__URI_PLAIN = 2, /* TLS is not required */
 	RELMQ__URI_VERIFY = 4,
 	RELMQ__URI_NO_VERIFY = 8,   /* do not check the server's certificate */
 	RELMQ__URI_ANY_SERVER = 16, /* check the certificate only if the settings have TLS, or a CA is named */
 	/* The options below do not ask for TLS by themselves. */
 	RELMQ__URI_NAME = 32,
 	RELMQ__URI_ANY_NAME = 64, /* accept any name in the certificate, if a CA file is named */
-	RELMQ__URI_TLS_1_3 = 128
+	RELMQ__URI_TLS_1_3 = 128,
+	RELMQ__URI_CLEAR = 256 /* the connection may be unencrypted beyond loopback too */
 };
 
 typedef struct relmq__uri_parts { /* NULL and 0: not there */

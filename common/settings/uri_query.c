@@ -26,7 +26,8 @@ static const struct {
 	unsigned tls_options;
 } meanings[] = {
 	{ MODE, YES, RELMQ__URI_TLS },
-	{ MODE, NO "disabled disable none ", RELMQ__URI_PLAIN },
+	{ " requiressl ", NO, RELMQ__URI_PLAIN }, /* JDBC then still uses TLS if the server offers it */
+	{ MODE, NO "disabled disable none ", RELMQ__URI_PLAIN | RELMQ__URI_CLEAR },
 	{ MODE, " required require preferred prefer ", RELMQ__URI_TLS | RELMQ__URI_ANY_SERVER },
 	{ MODE, " verifyca ", RELMQ__URI_TLS | RELMQ__URI_VERIFY | RELMQ__URI_ANY_NAME },
 	{ MODE, " verifyidentity verifyfull {\"rejectunauthorized\":true} ",
@@ -42,7 +43,7 @@ static const struct {
 	{ NAME, NO, RELMQ__URI_ANY_NAME },
 	{ NO_NAME, YES, RELMQ__URI_ANY_NAME },
 	{ NO_NAME, NO, 0 },
-	{ NO_TLS, YES, RELMQ__URI_PLAIN },
+	{ NO_TLS, YES, RELMQ__URI_PLAIN | RELMQ__URI_CLEAR },
 	{ NO_TLS, NO, 0 },
 	{ MECHANISM, " plain amqplain ", 0 },
 };

@@ -13,6 +13,7 @@
 #include "base/nearest.h"
 #include "settings/config_inside.h"
 #include "settings/keys.h"
+#include "settings/tls.h"
 #include "settings/uri.h"
 
 enum { NEAR = 2 }; /* most typing errors in a variable's name that still get a hint */
@@ -436,6 +437,11 @@ relmq_code relmq__variables_load(relmq__settings *s, const char *path, relmq__so
 	}
 
 	rc = relmq__settings_complete(s, path, err);
+	if (rc == RELMQ_OK)
+		rc = relmq__tls_check_broker(s, path, err);
+	if (rc != RELMQ_OK)
+		relmq__settings_free(s);
+
 	if (rc == RELMQ_ECONFIG) {
 		blame_variable(from, err);
 		blame_line(from, err);

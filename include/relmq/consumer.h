@@ -182,7 +182,9 @@ typedef struct relmq_consumer_opts {
  * vhost "/", and "/a%2Fb" means "a/b". Put an IPv6 address in brackets.
  *
  * TLS verifies the chain and the host name against cacertfile, or else against the system's authorities. certfile and
- * keyfile name the client's certificate and key. verify=verify_none turns the verification off.
+ * keyfile name the client's certificate and key. verify=verify_none turns the verification off. A database beyond
+ * loopback must offer TLS even if nothing asks for it, unless its address has ?ssl-mode=DISABLED. The scheme amqp://
+ * allows an unencrypted connection to any broker.
  *
  * Of the options, only `partitions` must lie in the range of its key in the configuration. A `prefetch` above 2000
  * counts as 2000, and a negative `shutdown_timeout_ms` as no wait; the log has a warning for each. With
@@ -415,12 +417,13 @@ RELMQ_API void relmq_delivery_pause_queue(relmq_delivery *d, int64_t pause_ms);
  *            each call. Under relmq_test_deliver() and relmq_step_on(), it lasts until that function returns.
  * THREADS    Call from a handler, a batch function or a step, on its thread and with its `tx`. One thread uses a
  *            session, for all queues, so its state needs no lock.
- * BLOCKING   Only relmq_session_prepare(), for one round trip when it has to prepare.
+ * BLOCKING   Only relmq_session_prepare(), for one or two round trips when it has to prepare.
  */
 
 /**
  * Get the session's prepared statement for a text, in the current database. The call prepares it at its first use, and
- * again after the statement, or a handler on this session, has failed.
+ * again after the statement, or a handler on this session, has failed. If the server or a proxy does not report a USE
+ * statement (session_track_schema), each call prepares.
  *
  * A session that has more than 100 statements releases its state before the next call, so keep values out of the text.
  *

@@ -86,8 +86,13 @@ def edge_values(description):
 
 
 def settings(shown):
-    """What the release's --show-config prints, without the key that is gone."""
+    """What the release's --show-config prints, without the keys that are gone, and without the defaults of TLS: today
+    the host decides."""
     config = json.loads(shown)
+    for server in config, *config["reconcile"]["servers"]:
+        for tls in (server[name]["tls"] for name in ("mysql", "rabbitmq") if name in server):
+            if not tls["enabled"]:
+                del tls["enabled"], tls["verify"]
     del config["publisher"]["indexes"], config["alerts"]["ids_reused"]
     return config
 

@@ -38,6 +38,8 @@ static void add_default(const relmq__config_key *k, relmq__buf *out)
 	const char *text = k->fallback != NULL ? k->fallback : "";
 	if ((k->flags & RELMQ__CONFIG_REQUIRED) != 0) {
 		relmq__buf_adds(out, "(required)");
+	} else if ((k->flags & RELMQ__CONFIG_BY_HOST) != 0) {
+		relmq__buf_adds(out, "(by host)");
 	} else if (relmq__config_is_bare(k)) {
 		relmq__buf_addf(out, "= %s", text);
 	} else if (k->type != RELMQ__CONFIG_LIST) {

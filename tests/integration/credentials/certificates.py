@@ -10,6 +10,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 
 from tests.rig import ENV
 
+FAR = "127.1"  # 127.0.0.1 in a spelling that relmq does not take for loopback
 FILES = {"ca_file": "ca.pem", "cert_file": "client.pem", "key_file": "client.key"}
 
 

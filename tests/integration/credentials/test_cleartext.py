@@ -9,10 +9,9 @@ import threading
 
 from tests.rig import SOON_S, Case, quick
 
-from .certificates import of_stack
+from .certificates import FAR, of_stack
 
 PASSWORD = "sent-as-it-is"
-FAR = "0.0.0.0"  # relmq does not know that Linux leads this address to loopback
 CLIENT_SSL = 0x800
 CAPABILITIES = 0x1 | 0x8 | 0x200 | 0x8000 | 0x80000  # long password, database, protocol 4.1, secure, plugins
 
@@ -71,9 +70,15 @@ class Cleartext(Case):
     def test_it_is_refused_over_a_network(self):
         for variables in {}, {"LIBMYSQL_ENABLE_CLEARTEXT_PLUGIN": "1"}:
             self.env |= variables
-            self.assertEqual(self.log_in(FAR), set())
+            self.assertEqual(self.log_in(FAR, {"enabled": False}), set())
             self.assertIn("cleartext: set mysql.tls.enabled", self.said)
-            self.assertEqual(self.log_in(FAR, asks=b"dialog\0\x05Password: "), set())
+            self.assertEqual(self.log_in(FAR, {"enabled": False}, asks=b"dialog\0\x05Password: "), set())
+
+    def test_tls_that_the_file_has_not_asked_for_counts_only_if_it_verifies(self):
+        self.assertEqual(self.log_in(FAR, offers_tls=True), set())
+        self.assertIn("cleartext: set mysql.tls.enabled", self.said)
+        verified = {"any_name": True, "ca_file": str(of_stack("ca.pem"))}
+        self.assertEqual(self.log_in(FAR, verified, offers_tls=True), {"with TLS"}, self.said)
 
     @quick
     def test_a_socket_and_loopback_are_allowed(self):
@@ -92,7 +97,7 @@ class Cleartext(Case):
         for plugin in (b"mysql_native_password", b"caching_sha2_password", b"sha256_password", b"client_ed25519",
                        b"mysql_clear_password", b"dialog"):
             for host, greets in ("127.0.0.1", plugin), (FAR, b"mysql_native_password"):
-                self.log_in(host, {"enabled": True, "verify": False}, greets=greets,
-                            asks=plugin + b"\0" + b"s" * 20 + b"\0")
+                tls = {} if host == FAR else {"enabled": True, "verify": False}
+                self.log_in(host, tls, greets=greets, asks=plugin + b"\0" + b"s" * 20 + b"\0")
                 self.assertEqual(self.logins, 0, (plugin, host))
                 self.assertIn("the server does not offer TLS", self.said)

@@ -28,3 +28,15 @@ Test(host, any_name_may_stand_between_quotes)
 		cr_expect_eq(strncmp(owner, out, strlen(out)), 0, "%s", owner);
 	}
 }
+
+Test(host, loopback_is_known_by_its_spelling)
+{
+	static const char *const local[] = { "localhost", "LocalHost", "127.0.0.1", "127.255.0.9", "::1", "0::1",
+		"::ffff:127.0.0.1" };
+	static const char *const other[] = { "", "db", "localhost.example", "a.localhost", "127.0.0.1.example",
+		"128.0.0.1", "0.0.0.0", "::", "::2", "::ffff:10.0.0.127", "::127.0.0.1" };
+	for (size_t i = 0; i < sizeof(local) / sizeof(local[0]); i++)
+		cr_expect(relmq__host_is_loopback(local[i]), "%s", local[i]);
+	for (size_t i = 0; i < sizeof(other) / sizeof(other[0]); i++)
+		cr_expect_not(relmq__host_is_loopback(other[i]), "%s", other[i]);
+}

@@ -53,6 +53,8 @@ static void print_default(const relmq__config_key *k)
 	const char *text = k->fallback != NULL ? k->fallback : "";
 	if ((k->flags & RELMQ__CONFIG_REQUIRED) != 0) {
 		(void) printf("required");
+	} else if ((k->flags & RELMQ__CONFIG_BY_HOST) != 0) {
+		(void) printf("by host");
 	} else if (relmq__config_is_bare(k)) {
 		(void) printf("`%s`", text);
 	} else if (k->type != RELMQ__CONFIG_LIST) {

@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
+#include "settings/tls.h"
 #include "settings/uri.h"
 
 static const struct {
@@ -124,6 +125,24 @@ Test(uri, on_top_of_a_configuration)
 	cr_assert_eq(relmq__uri_mysql("mysql://m", &s.mysql, NULL), RELMQ_OK);
 	cr_expect_eq(s.mysql.host_count, 0);
 	cr_expect_str_eq(s.mysql.host, "m");
+	relmq__settings_free(&s);
+}
+
+Test(uri, the_library_needs_a_word_about_tls_for_a_broker_beyond_loopback)
+{
+	static const char far[] = "{\"rabbitmq\":{\"host\":\"mq\"}}";
+	relmq__settings s, copy = {};
+	relmq__error err = {};
+	cr_expect_eq(relmq__uri_configure(&s, NULL, far, NULL, NULL, &err), RELMQ_ECONFIG);
+	cr_expect_not_null(strstr(err.text, "rabbitmq.tls.enabled: is missing"), "%s", err.text);
+	relmq__settings_free(&s);
+
+	cr_assert_eq(relmq__uri_configure(&s, NULL, far, "amqp://mq", "mysql://localhost,db/d", &err), RELMQ_OK);
+	cr_assert(relmq__settings_copy_servers(&copy, &s));
+	cr_expect(relmq__tls_of_database(&copy.mysql, "db").enabled);
+	cr_expect_not(relmq__tls_of_database(&copy.mysql, "db").verify);
+	cr_expect_not(relmq__tls_of_database(&copy.mysql, "localhost").enabled);
+	relmq__settings_free(&copy);
 	relmq__settings_free(&s);
 }
 

@@ -62,6 +62,7 @@ static const outcome *load(const char *json, const char *variables)
 #define DB                     "RELMQ_MYSQL_URL="
 #define MQ                     "RELMQ_RABBITMQ_URL="
 #define OFF                    "tls:{enabled:false,verify:true"
+#define BY_HOST                "tls:{ca_file:"
 #define CHECKED                "tls:{enabled:true,verify:true"
 #define TRUSTED                "tls:{enabled:true,verify:false"
 #define DB_TLS(state)          "write_timeout:30s," state
@@ -75,7 +76,7 @@ static const struct {
 	{ NULL, "RELMQ_PUBLISHER_LEASE=90s\n", "lease:90s", "" },
 	{ NULL, "RELMQ_LOG_LEVEL=debug", "level:debug", "" },
 	{ NULL, "RELMQ_PUBLISHER_RETRY_DELAYS=10s, 5m", "retry_delays:[10s,5m]", "" },
-	{ NULL, "RELMQ_RABBITMQ_HOSTS=[::1]:1,b", "hosts:[[::1]:1,b]", "" },
+	{ NULL, "RELMQ_RABBITMQ_HOSTS=[::1]:1,localhost", "hosts:[[::1]:1,localhost]", "" },
 	{ NULL, "RELMQ_ALERTS_COMMAND=[\"/bin/sh\",\"${X}\"]", "command:[/bin/sh,${X}]", "" },
 	{ NULL, "RELMQ_DLX_QUEUES=[{\"queue\":\"q\"}]", "queues:[{queue:q,tiers:[5s,30s,5m]", "" },
 	{ NULL, "RELMQ_RABBITMQ_TLS_ENABLED=1", "port:5671", "" },
@@ -87,7 +88,7 @@ static const struct {
 	{ "{\"publisher\":{\"window\":5}}", "RELMQ_PUBLISHER_WINDOW=7", "window:7,", "" },
 	{ "{\"publisher\":{\"window\":5}}", "RELMQ_PUBLISHER_WINDOW=", "window:5,", "" },
 	{ "{\"serve\":{\"port\":5}}", "RELMQ_SERVE_PORT=tcp://10.0.0.1:80", "port:5,", "" },
-	{ "{\"rabbitmq\":{\"hosts\":[\"a\"]}}", "RELMQ_RABBITMQ_HOST=b", "host:b,port:5672,hosts:[]", "" },
+	{ "{\"rabbitmq\":{\"hosts\":[\"a\"]}}", "RELMQ_RABBITMQ_HOST=::1", "host:::1,port:5672,hosts:[]", "" },
 	{ "{\"mysql\":{\"socket\":\"/s\"}}", DB "mysql://h", "host:h,port:3306,hosts:[],socket:,", "" },
 	{ "{\"mysql\":{\"password_file\":\"/no\"}}", DB "mysql://u:s3cret@h", "user:u,password_file:,", "s3cret" },
 	{ NULL, DB "mysql://u:x@h/a|RELMQ_MYSQL_DATABASE=b|RELMQ_MYSQL_PASSWORD=s3cret", "database:b", "s3cret" },
@@ -116,7 +117,11 @@ static const struct {
 	{ NULL, DB "\"trilogy://u:s3cr$(t@h/d\"", "database:d", "s3cr$(t" },
 	{ NULL, DB "r2dbc:pool:mysql://h/d", "database:d", "" },
 	{ NULL, DB "pdo-mysql://h/d?ssl_disabled=true", DB_TLS(OFF), "" },
-	{ NULL, DB "jdbc:mysql://h?enabledTLSProtocols=TLSv1.1,TLSv1.2&", DB_TLS(OFF), "" },
+	{ NULL, DB "jdbc:mysql://h?enabledTLSProtocols=TLSv1.1,TLSv1.2&", DB_TLS(BY_HOST), "" },
+	{ NULL, DB "jdbc:mysql://h?requireSSL=false", DB_TLS(BY_HOST), "" },
+	{ NULL, DB "mysql://h?ssl-mode=DISABLED", DB_TLS(OFF), "" },
+	{ NULL, DB "mysql://h?ssl-mode=DISABLED|RELMQ_MYSQL_TLS_ENABLED=true", DB_TLS(CHECKED), "" },
+	{ "{\"mysql\":{\"tls\":{\"verify\":true}}}", DB "mysql://h?ssl-mode=REQUIRED", DB_TLS(CHECKED), "" },
 	{ NULL, DB "jdbc:mysql://h?useSSL=true&tlsVersions=TLSv1.3", "min_version:1.3", "" },
 	{ NULL, DB "mysql://h?sslcert=/dev/null", DB_TLS(CHECKED) ",ca_file:/dev/null,cert_file:,", "" },
 	{ NULL, DB "mysql://h?ssl-mode=VERIFY_CA&ssl-ca=/dev/null", "any_name:true", "" },
@@ -208,7 +213,8 @@ static const struct {
 	{ "{\"mysql\":{\"host\":\"${DB_HOST}\"}}", "",
 	    "mysql.host: relmq does not replace ${...}; remove the key, and "
 	    "set the variable RELMQ_MYSQL_HOST\n" },
-	{ "{\"rabbitmq\":{\"hosts\":[\"${A}\"]}}", "", "set the variable RELMQ_RABBITMQ_HOSTS\n" },
+	{ "{\"rabbitmq\":{\"hosts\":[\"${A}\"]}}", "RELMQ_RABBITMQ_TLS_ENABLED=true",
+	    "set the variable RELMQ_RABBITMQ_HOSTS\n" },
 	{ "{\"dlx\":{\"queues\":[{\"queue\":\"${Q}.a\"}]}}", "",
 	    "queue: relmq does not replace ${...}; write the value" },
 	{ NULL, DB "mysql://u:$(PASSWORD)@h", "E RELMQ_MYSQL_URL: relmq does not replace $(...)" },
@@ -216,7 +222,8 @@ static const struct {
 	{ NULL, "RELMQ_MYSQL_PASSWORD=$(PASSWORD)", "E RELMQ_MYSQL_PASSWORD: relmq does not replace" },
 	{ NULL, "RELMQ_MYSQL_HOST=$(NAME).svc", "does not replace $(...)" },
 	{ NULL, "RELMQ_MYSQL_USER={{ .Values.user }}", "does not replace {{...}}" },
-	{ NULL, "RELMQ_RABBITMQ_HOST=${A}", "E RELMQ_RABBITMQ_HOST: rabbitmq.host: relmq does not replace" },
+	{ NULL, "RELMQ_RABBITMQ_HOST=${A}|RELMQ_RABBITMQ_TLS_ENABLED=true",
+	    "E RELMQ_RABBITMQ_HOST: rabbitmq.host: relmq does not replace" },
 };
 
 Test(variables, likely_mistakes_are_remarked)

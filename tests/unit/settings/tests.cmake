@@ -10,6 +10,8 @@ relmq_unit_test(uri)
 relmq_unit_test(variables)
 relmq_python_test(unit.defaults test_defaults)
 relmq_python_test(unit.json_schema test_json_schema)
+relmq_python_test(unit.shown_urls test_shown_urls)
+relmq_python_test(unit.tls_rule test_tls)
 
 # The target configuration-page writes docs/CONFIGURATION.md; the test fails when the page is out of date.
 set(key_tables ${relmq_library_sources})
