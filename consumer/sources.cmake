@@ -59,6 +59,7 @@ list(APPEND relmq_library_sources
     consumer/queue/breaker.c
     consumer/queue/parked_filter.c
     consumer/queue/rate.c
+    consumer/queue/reply_guard.c
     consumer/queue/turns.c
     consumer/queue/work_queue.c
     consumer/receive/arrivals.c

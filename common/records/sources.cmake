@@ -19,6 +19,7 @@ list(APPEND relmq_library_sources
     common/records/queues/layout.c
     common/records/queues/queue_row.c
     common/records/queues/queue_write.c
+    common/records/queues/replies.c
     common/records/queues/retention.c
     common/records/queues/retired.c
     common/records/queues/sift.c

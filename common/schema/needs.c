@@ -30,7 +30,7 @@ static const need all_needs[] = {
 	{ "message_step", "step", { [CONSUMER] = DML } }, /* may be a user's view, with only the first columns */
 	{ "message_failure", "copy_type_hash", { [CONSUMER] = DML } },
 	{ "message_parked", "placeholder", { [CONSUMER_WITHOUT_BROKER] = SELECT | INSERT | UPDATE } },
-	{ "relmq_layout", "confirmed_at", { [RELAY] = SELECT, [CONSUMER] = DML } },
+	{ "relmq_layout", "takes_replies", { [RELAY] = SELECT, [CONSUMER] = DML } },
 	{ "relmq_lease", "expires_at", { [CONSUMER] = DML } },
 	{ "relmq_binding", "recorded_at", { [RELAY] = SELECT, [CONSUMER] = SELECT, [CONSUMER_WITH_BINDINGS] = DML } },
 	{ "relmq_binding_guard", "consumed",

@@ -148,6 +148,9 @@ static const relmq__migration additions[] = {
 	{ 39, "0039_type_hash.sql", (const char[]){
 #embed "additions/0039_type_hash.sql" suffix(, 0)
 	} },
+	{ 40, "0040_takes_replies.sql", (const char[]){
+#embed "additions/0040_takes_replies.sql" suffix(, 0)
+	} },
 };
 /* clang-format on */
 

@@ -618,6 +618,9 @@ CREATE TABLE IF NOT EXISTS relmq_layout (
 	-- In a database of a release before 0.8.0: when the file of the queue's consumer has confirmed today's
 	-- defaults (UTC).
 	confirmed_at DATETIME(6) NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
+	-- Which replies a request may direct to the queue by its reply_to. 1: none; 2: any; 3: the answers to a saga's
+	-- commands. NULL: no file of 0.8.0 or later consumes the queue.
+	takes_replies TINYINT NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	PRIMARY KEY (queue)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARACTER SET=utf8mb4 COLLATE=utf8mb4_bin;
 

@@ -10,6 +10,7 @@
 #include "consumer/failure/failure_publisher.h"
 #include "consumer/held_keys/scheduler.h"
 #include "consumer/partitions/router.h"
+#include "consumer/queue/reply_guard.h"
 #include "consumer/receive/receiver.h"
 #include "consumer/worker/worker.h"
 #include "db/timeout.h"
@@ -24,6 +25,7 @@ typedef struct relmq__engine_threads {
 	relmq__reporter *reporter;
 	relmq__agreement *agreement;
 	relmq__slow_runs slow_runs;
+	relmq__reply_guard reply_guard;
 	thread failure_publisher, router, scheduler;
 	relmq__failure_publisher_env failure_publisher_env;
 	relmq__router_env router_env;
@@ -52,6 +54,11 @@ static bool open_parts(relmq__engine *e)
 		return false;
 	(void) pthread_mutex_init(&t->slow_runs.lock, NULL);
 
+	/* Without a broker, each sender writes to the outbox, and so can reach every queue anyway. */
+	t->reply_guard = (relmq__reply_guard){ e->settings, .lock = PTHREAD_MUTEX_INITIALIZER };
+	for (size_t i = 0; i < e->queue_count; i++)
+		e->queues[i].reply_guard = e->queues[i].without_broker ? NULL : &t->reply_guard;
+
 	t->reporter = relmq__reporter_new(e->settings, &e->stats, e->queue_count, m->worker_count);
 	if (t->reporter == NULL)
 		return false;
@@ -73,6 +80,7 @@ static void close_parts(relmq__engine *e)
 	if (e->threads != NULL) {
 		relmq__reporter_release(e->threads->reporter);
 		free(e->threads->agreement);
+		relmq__reply_guard_end(&e->threads->reply_guard);
 		(void) pthread_mutex_destroy(&e->threads->slow_runs.lock);
 	}
 	free(e->threads);

@@ -8,6 +8,7 @@
 #include "base/minmax.h"
 #include "consumer/delivery/conflict.h"
 #include "consumer/delivery/saga_answer.h"
+#include "consumer/queue/reply_guard.h"
 #include "mq/fields.h"
 #include "records/message/reason.h"
 #include "records/message/repair.h"
@@ -197,6 +198,8 @@ void relmq__work_queue_assign(const relmq__work_queue *q, relmq_delivery *d)
 	d->shares_name = atomic_load(&q->agreed.shares_name);
 
 	d->saga.role = relmq__participant_role(d);
+	if (q->reply_guard != NULL)
+		relmq__reply_guard_judge(q->reply_guard, q->settings, d);
 	relmq__identity_give_key(&q->key_from, d);
 	d->order.is_replay = relmq__is_replay(d->msg);
 	relmq__conflict_judge_arrival(d);

@@ -32,12 +32,13 @@ typedef struct relmq__work_queue {
 	const char *consumer; /* name in message_inbox */
 	relmq__source identity, key_from;
 	relmq__once_per once_per;
-	bool without_broker;        /* all messages come from message_deferred */
-	unsigned index;             /* the queue's index among the consumer's queues */
-	size_t prefetch;            /* what this process wants; `agreed.prefetch` is in force */
-	size_t concurrency;         /* 0: the ordinary workers serve the queue */
-	struct relmq__twice *twice; /* only with `--twice`: see external/twice.h */
-	size_t caller;              /* with `concurrency`: the index of the worker that gets all deliveries */
+	bool without_broker;                    /* all messages come from message_deferred */
+	unsigned index;                         /* the queue's index among the consumer's queues */
+	size_t prefetch;                        /* what this process wants; `agreed.prefetch` is in force */
+	size_t concurrency;                     /* 0: the ordinary workers serve the queue */
+	struct relmq__twice *twice;             /* only with `--twice`: see external/twice.h */
+	struct relmq__reply_guard *reply_guard; /* shared by all queues; NULL: any reply_to passes */
+	size_t caller; /* with `concurrency`: the index of the worker that gets all deliveries */
 
 	/* Written by worker/agreement*.c. */
 	struct {
@@ -129,7 +130,7 @@ void relmq__work_queue_resizes(relmq__work_queue *q, bool resizes);
 bool relmq__work_queue_must_wait(const relmq__work_queue *q);
 
 /** Sets the delivery's queue, its name in message_inbox, its role in a saga, its key and the rules for that,
- *  and its step. Moves a delivery to REJECT if key_from or once_per finds no value in it. */
+ *  and its step. Moves a delivery to REJECT if key_from or once_per finds no value in it, or for its reply_to. */
 void relmq__work_queue_assign(const relmq__work_queue *q, relmq_delivery *d);
 /** The position in `tiers` of the delay that follows the delivery's attempt. The queue must have a delay. */
 size_t relmq__work_queue_tier(const relmq__work_queue *q, const relmq_delivery *d);

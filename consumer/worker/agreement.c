@@ -9,6 +9,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "base/log.h"
+#include "consumer/queue/reply_guard.h"
 #include "consumer/threads/liveness.h"
 #include "consumer/worker/agreement_parts.h"
 #include "db/literal.h"
@@ -89,6 +90,7 @@ static relmq_code write_row(relmq__agreement_step *s, relmq__error *err)
 		code = relmq__queue_row_add(
 		    s->db, s->q->without_broker ? NULL : a->settings->rabbitmq.vhost, s->q->settings->queue, err);
 		s->change.inbox = s->q->consumer;
+		s->change.takes_replies = relmq__entry_takes_replies(s->q->settings);
 	}
 
 	bool may_lack_key_from = a->round == 0 || !s->state->has_key_from;
@@ -275,6 +277,8 @@ static relmq_code run_round(relmq__agreement *a, relmq__db *db, relmq__error *er
 	relmq_code code = relmq__queue_rows_read(db, &rows, err);
 	if (code == RELMQ_OK)
 		code = relmq__bindings_read(db, a->settings, &bindings, err);
+	if (code == RELMQ_OK && a->count > 0 && a->queues[0].reply_guard != NULL)
+		code = relmq__reply_guard_renew(a->queues[0].reply_guard, db, &rows, err);
 	if (code == RELMQ_OK)
 		code = follow_broker(a, db, err);
 	if (code == RELMQ_OK)

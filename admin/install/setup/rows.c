@@ -97,6 +97,12 @@ static relmq_code add_row(relmq__setup *setup, const relmq__dlx_queue *q, relmq_
 	if (code == RELMQ_OK && has_no_broker_yet(setup))
 		code = relmq__queue_row_set_vhost(&setup->db, q->queue, setup->settings->rabbitmq.vhost, err);
 
+	const relmq__consumer_queue *entry = relmq__settings_consumed(setup->settings, q->queue);
+	if (code == RELMQ_OK && entry != NULL) {
+		const relmq__queue_change change = { .takes_replies = relmq__entry_takes_replies(entry) };
+		code = relmq__queue_row_agree(&setup->db, q->queue, &change, err);
+	}
+
 	for (size_t i = 0; code == RELMQ_OK && relmq__ladder_part_at(q, setup->cluster.version, i, &part); i++) {
 		int64_t messages = count(setup, part.name);
 		if (messages < 0)

@@ -188,6 +188,8 @@ relmq_code relmq__queue_row_agree(
 	if (change->failing != RELMQ__UNCHANGED)
 		relmq__buf_addf(&set, ", failing_since = %s",
 		    change->failing == RELMQ__TURN_ON ? "COALESCE(failing_since, NOW(6))" : "NULL");
+	if (change->takes_replies != RELMQ__TAKES_UNKNOWN)
+		relmq__buf_addf(&set, ", takes_replies = %d", (int) change->takes_replies);
 	if (change->inbox != NULL)
 		relmq__sql_addf(&set, ", " NAME_IF_NONE("%s:bytes"), change->inbox);
 

@@ -6,6 +6,7 @@
 #define RELMQ_RECORDS_QUEUES_QUEUE_WRITE_H
 
 #include "records/queues/queue_row.h"
+#include "records/queues/replies.h"
 
 /* --- the row's life --------------------------------------------------------------------------- */
 
@@ -64,6 +65,7 @@ typedef struct relmq__queue_change {    /* a member that is zero changes nothing
 	const char *inbox;              /* is written only if the row has no name yet */
 	int64_t prefetch, prefetch_was; /* if the row's prefetch has risen above prefetch_was, it does not fall */
 	relmq__switch holds_keys, failing;
+	relmq__takes_replies takes_replies;
 } relmq__queue_change;
 
 [[nodiscard]] relmq_code relmq__queue_row_agree(

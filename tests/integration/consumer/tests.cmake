@@ -32,3 +32,4 @@ relmq_python_test(integration.broker_limits test_broker_limits SERVERS TIMEOUT 9
 relmq_python_test(integration.cut_off_node test_cut_off_node SERVERS TIMEOUT 1800)
 relmq_python_test(integration.key_from test_key_from SERVERS)
 relmq_python_test(integration.slow_network test_slow_network SERVERS)
+relmq_python_test(integration.reply_to test_reply_to SERVERS LABELS needs:pika)

@@ -68,19 +68,22 @@ Test(foreign, the_envelope_chooses_the_statements_also_in_a_batch)
 	cr_expect_eq(env_number(&e, "SELECT GROUP_CONCAT(v ORDER BY v) = 'chosen,other,own' FROM t"), 1);
 }
 
-/* The first caller has gone. The second waits at the parking queue, which nothing else uses here. */
+/* The first caller has gone. The second waits at a queue of its own. */
 static void expect_replies(const char *handler)
 {
 	consumer_open(&e, &(setup){ .handler = handler });
+	char caller[sizeof(e.queue) + sizeof(".caller")];
+	(void) snprintf(caller, sizeof(caller), "%s.caller", e.queue);
+	env_declare(&e, caller, NULL);
 	env_sql(&e,
 	    "INSERT INTO message_outbox (msg_id, routing_key, business_key, payload, properties) VALUES"
 	    " ('1', '%s', 'k', '', JSON_OBJECT('reply_to', 'amq.gen-gone')),"
 	    " ('2', '%s', 'k', '', JSON_OBJECT('reply_to', '%s', 'correlation_id', 'call ''2'))",
-	    e.queue, e.queue, parked(&e));
+	    e.queue, e.queue, caller);
 	relay = relay_start(&e, NULL);
 	consumer = consumer_start(&e, NULL);
-	relmq__msg *msg = queue_wait(&e, parked(&e), SOON_MS);
-	cr_expect_str_eq(text_of(msg->body), "reply", "%s", header_of(msg, "x-relmq-reason"));
+	relmq__msg *msg = queue_wait(&e, caller, SOON_MS);
+	cr_expect_str_eq(text_of(msg->body), "reply");
 	cr_expect_str_eq(text_of(msg->props.correlation_id), "call '2");
 	relmq__msg_free(msg);
 	EVENTUALLY(SOON_MS, outbox_rows(&e) == 0);
