@@ -14,6 +14,7 @@
 #include "base/base64.h"
 #include "base/error.h"
 #include "base/hash.h"
+#include "base/host.h"
 #include "settings/renewed.h"
 
 typedef struct address {
@@ -54,7 +55,7 @@ bool relmq__access_has_password(const relmq__serve_settings *s)
 
 static bool is_loopback(address a)
 {
-	return strncmp(a.host, "127.", 4) == 0 || strcmp(a.host, "::1") == 0;
+	return relmq__host_is_loopback(a.host);
 }
 
 bool relmq__access_is_loopback(int fd)
