@@ -3,6 +3,7 @@
 import base64
 import json
 import os
+import re
 import shutil
 import tempfile
 import urllib.parse
@@ -90,7 +91,7 @@ class Browser:
         events = [json.loads(entry["message"])["message"] for entry in self.driver.get_log("performance")]
         sent = [e["params"] for e in events if e["method"] == "Network.requestWillBeSent"]
         # The page before, of another server, may have asked for itself again.
-        urls = {r["request"]["url"] for r in sent
+        urls = {re.sub("^http://[^/]*@", "http://", r["request"]["url"]) for r in sent  # a login is part of its URL
                 if r["type"] != "Fetch" or r["request"]["url"] != r["documentURL"].partition("#")[0]}
         assert home + "style.css" in urls, urls
         assert all(url.startswith((home, "data:")) for url in urls), urls
