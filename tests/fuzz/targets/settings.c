@@ -1,5 +1,5 @@
 /* settings.c - a configuration file is refused with one readable line, or is accepted and shown as an equivalent
- * file. */
+ * file. Only a masked URL keeps that file from loading. */
 #include "settings/settings.h"
 
 #include "base/utf8.h"
@@ -31,6 +31,12 @@ static void check_shown(const relmq__settings *s)
 	relmq__error err = {};
 	relmq__buf first = show(s);
 	relmq_code code = relmq__settings_parse(&again, first.data, &err);
+	bool is_masked = strstr(first.data, "://(hidden)") != NULL || strstr(first.data, "?(hidden)") != NULL;
+	if (is_masked && code == RELMQ_ECONFIG) {
+		relmq__buf_free(&first);
+		return;
+	}
+
 	FUZZ_CHECK(code == RELMQ_OK, "%s, in what was shown:\n%s", err.text, first.data);
 	relmq__buf second = show(&again);
 	FUZZ_CHECK(fuzz_same(&first, &second), "first:\n%s\nand then:\n%s", first.data, second.data);

@@ -84,6 +84,7 @@ void env_use_tls(relmq__settings *s)
 	replace(&s->rabbitmq.tls.ca_file, ca);
 	s->rabbitmq.port = strtoll(variable("RELMQ_AMQP_TLS_PORT"), NULL, 10);
 	s->rabbitmq.tls.enabled = true;
+	s->mysql.tls.enabled_unset = s->rabbitmq.tls.enabled_unset = false;
 }
 
 void env_hosts(char ***hosts, size_t *count, const char *first, const char *second)
