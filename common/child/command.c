@@ -69,7 +69,7 @@ static bool is_telemetry_secret(const char *variable)
  * notify systemd in relmq's name. */
 static bool is_inherited(const char *variable)
 {
-	static const char *const withheld[] = { "NOTIFY_SOCKET=", "WATCHDOG_USEC=", "WATCHDOG_PID=" };
+	static const char *const withheld[] = { "RELMQ_TOKEN=", "NOTIFY_SOCKET=", "WATCHDOG_USEC=", "WATCHDOG_PID=" };
 	for (size_t i = 0; i < sizeof(withheld) / sizeof(withheld[0]); i++)
 		if (strncmp(variable, withheld[i], strlen(withheld[i])) == 0)
 			return false;

@@ -1,4 +1,4 @@
-/* admin/health/rules/findings.c - writes the findings as JSON, for `relmq status` and /health. */
+/* admin/health/rules/findings.c - writes the findings as JSON, for `relmq status`. */
 #include "admin/health/rules/findings.h"
 
 #include "json/write.h"

@@ -130,6 +130,7 @@ static int compose_and_check(relmq__init *in)
 static void tell_choices(const relmq__init *in)
 {
 	(void) puts("\nchosen:");
+	relmq__init_tell_tls(in);
 	if (!in->has_broker)
 		(void) puts(
 		    "  \"broker\": \"none\"          messages wait in the database; RabbitMQ can be added later");

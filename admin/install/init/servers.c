@@ -1,4 +1,4 @@
-/* admin/install/init/servers.c - tries the logins, and asks for the time zone and whether the doorbell can work. */
+/* admin/install/init/servers.c - tries the logins, and asks for the time zone, for TLS, and about the doorbell. */
 #include "admin/install/init/init.h"
 #include "db/doorbell.h"
 #include "db/session.h"
@@ -23,6 +23,7 @@ int relmq__init_ask_servers(relmq__init *in)
 	in->has_local_time = relmq__server_zone_differs(&db);
 	in->doorbell = relmq__doorbell_try(&db, &err) == RELMQ_OK;
 	relmq__db_close(&db);
+	relmq__init_find_tls(in);
 
 	if (!in->has_broker)
 		return RELMQ__EXIT_OK;

@@ -5,6 +5,7 @@
 
 #include "admin/install/init/init.h"
 #include "settings/json_schema.h"
+#include "settings/tls.h"
 #include "json/text.h"
 #include "json/write.h"
 
@@ -28,14 +29,17 @@ static void add_path(relmq__buf *b, const char *key, const char *path)
 	relmq__json_string(b, key, resolved != NULL ? resolved : path);
 }
 
+/* Without `enabled`, the host decides. */
 static void add_tls(relmq__buf *b, const relmq__tls_settings *t)
 {
-	if (!t->enabled)
+	if (t->enabled_unset && !relmq__tls_has_keys(t))
 		return;
 
 	relmq__json_object(b, "tls");
-	relmq__json_bool(b, "enabled", true);
-	relmq__json_bool(b, "verify", t->verify);
+	if (!t->enabled_unset)
+		relmq__json_bool(b, "enabled", t->enabled);
+	if (t->enabled)
+		relmq__json_bool(b, "verify", t->verify);
 	add_path(b, "ca_file", t->ca_file);
 	add_path(b, "cert_file", t->cert_file);
 	add_path(b, "key_file", t->key_file);
@@ -86,8 +90,11 @@ static void add_rabbitmq(relmq__buf *b, const relmq__init *in)
 	add_file(b, "password_file", in, RELMQ__INIT_RABBITMQ_PASSWORD);
 	if (relmq__args_has(in->args, "--management-url"))
 		relmq__json_string(b, "management_url", relmq__args_text(in->args, "--management-url"));
-	add_tls(b, &r->tls);
-	if (r->server_name[0] != '\0')
+
+	/* On loopback, "enabled": false is not needed, and would outlast a change of the host. */
+	if (r->tls.enabled || relmq__init_broker_is_far(in))
+		add_tls(b, &r->tls);
+	if (r->tls.enabled && r->server_name[0] != '\0')
 		relmq__json_string(b, "server_name", r->server_name);
 	relmq__json_end_object(b);
 }

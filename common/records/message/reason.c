@@ -51,6 +51,7 @@ static size_t fitting(const char *text, const char *form)
  * nothing but these words and their short numbers is ever passed on. */
 static const char *const kinds[] = {
 	"HTTP # from the proxy",
+	"HTTP # without the verdict",
 	"HTTP #",
 	"the client certificate expired",
 	"the service ended while it had this message",
@@ -63,6 +64,7 @@ static const char *const kinds[] = {
 	"the message has no message_id",
 	"the message has no key",
 	"the message has no value for once_per",
+	"the handler gave no answer within # ms",
 	"the handler gave no answer",
 	"the handler's answer makes no sense",
 	"the handler wrote what is no answer",
@@ -74,6 +76,7 @@ static const char *const kinds[] = {
 	"the consumer ended # times",
 	"its outgoing messages cannot be written",
 	"its replay is refused",
+	"its reply_to is refused",
 	"its key cannot be held",
 	"conflict",
 	"expired",

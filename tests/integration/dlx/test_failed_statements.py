@@ -188,7 +188,7 @@ class Watch(Failing):
                 self.put(*ABC, "damaged")
                 self.sql("UPDATE message_parked SET properties = '{' WHERE msg_id = 'damaged'")
                 watch = self.watch(pattern)
-                self.until_logged(watch, "refused by the test")
+                self.until_logged(watch, "error 1105")
                 self.assertEqual((self.waiting(), self.arrived()), (ABC + ["damaged"], []))
                 self.sql("UPDATE message_parked SET replay_at = NOW(6)")
                 self.until(self.waiting, ["damaged"])

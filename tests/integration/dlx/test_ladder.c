@@ -401,7 +401,8 @@ Test(ladder, what_became_too_large_is_parked, GATE)
 	cr_assert_eq(msg->body.len, SIZE);
 	relmq__msg_free(msg);
 	free(body);
-	cr_assert(proc_said(&consumer, "its queue parks it, without the reason: told to reject"));
+	cr_assert(proc_said(&consumer, "its queue parks it, without the reason: see relmq trace"));
+	cr_assert_eq(env_number(&e, "SELECT COUNT(*) FROM message_failure WHERE reason = 'told to reject'"), 1);
 	cr_assert_eq(env_ready(&e, e.queue), 0);
 }
 

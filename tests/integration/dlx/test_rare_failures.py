@@ -94,7 +94,7 @@ class Proxied(Rows, Actions):
         watch = self.start("relmq", "parked", "watch", config=CONFIG)
         self.until_logged(watch, "moved to message_parked")
         self.stop(watch)
-        self.assertRegex(watch.log(), "(?s)consumer timeout.*refused by the test.*65 parked message")
+        self.assertRegex(watch.log(), "(?s)consumer timeout.*error 1105.*65 parked message")
         self.assertCountEqual(self.waiting(), ids)
         self.assertEqual(self.take("orders.parked"), [])
 

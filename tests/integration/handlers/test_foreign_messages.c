@@ -41,7 +41,9 @@ Test(foreign, a_classic_queue_gets_retries_and_parking_under_one_random_id, QUIC
 	cr_expect_eq(snprintf(seen, sizeof(seen), "2 of %s", id), 41);
 	cr_expect_not_null(strstr(reason, seen), "%s", reason);
 	seen[0] = '1';
-	cr_expect(proc_said(&consumer, seen), "the first attempt had another id");
+	EVENTUALLY(SOON_MS, env_number(&e, "SELECT COUNT(*) FROM message_failure WHERE failures = 2") == 1);
+	cr_expect_eq(env_number(&e, "SELECT COUNT(*) FROM message_failure WHERE first_reason LIKE '%%%s'", seen), 1,
+	    "the first attempt had another id");
 	relmq__msg_free(msg);
 }
 

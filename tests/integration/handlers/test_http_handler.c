@@ -183,7 +183,8 @@ Test(http_handler, what_is_rejected_is_parked_with_the_answer)
 	relmq__msg *msg = env_get(&e, parked(&e));
 	cr_expect_str_eq(header_of(msg, "x-relmq-reason"), "HTTP 422: no such\norder");
 	relmq__msg_free(msg);
-	EVENTUALLY(SOON_MS, proc_said(&consumer, "HTTP 422: no such\\x0aorder"));
+	EVENTUALLY(SOON_MS, proc_said(&consumer, "HTTP 422; see relmq trace"));
+	cr_expect_not(proc_said(&consumer, "no such"));
 	expect_nothing_left();
 }
 

@@ -99,7 +99,7 @@ class Attempts(Service):
         self.set_up({"handler": {"kind": "exec", "command": ["python3", "-c", FIRST_CALL_FAILS]}})
         self.send("")
         said = self.call("relmq", "run", "--until-idle", "--due-within", "10s")
-        self.assertIn("message m0 runs again after a failure that costs no attempt: a rare fault", said)
+        self.assertIn("message m0 runs again after a failure that costs no attempt: see relmq trace", said)
 
     def test_a_sagas_command_is_retried_too(self):
         self.configure(sagas=[{"name": "order", "queue": "saga", "within": "1h",

@@ -6,7 +6,8 @@ from tests.rig import BUILD, ENV, Case
 
 # Without its capabilities, root is like any other user.
 AS_USER = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"] if os.geteuid() == 0 else ["env"]
-SECRETS = {"RELMQ_SERVE_PASSWORD": "s3cret-of-the-page", "OTEL_SDK_DISABLED": "true",
+SECRETS = {"RELMQ_SERVE_PASSWORD": "s3cret-of-the-page", "RELMQ_TOKEN": "s3cret-of-the-wrappers",
+           "OTEL_SDK_DISABLED": "true",
            "OTEL_EXPORTER_OTLP_HEADERS": "key=s3cret", "OTEL_EXPORTER_OTLP_LOGS_HEADERS": "key=s3cret",
            "OTEL_EXPORTER_OTLP_ENDPOINT": "http://u:s3cret@127.0.0.1:1"}
 PUBLIC = {"OTEL_SERVICE_NAME": "shop", "OTEL_EXPORTER_OTLP_LOGS_ENDPOINT": "http://127.0.0.1:1"}

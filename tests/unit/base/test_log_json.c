@@ -39,12 +39,14 @@ Test(log_json, any_byte_and_any_length)
 	cr_expect_str_eq(logged("text", "message_id"), "0xff22");
 }
 
+#define LEFT_OUT " (its text is left out, since it may quote a value)"
+
 Test(log_json, the_words_of_a_server)
 {
 	static const char login[] = "db:3306: connect: error 1045: Access denied for user 'u'; trying again";
 	cr_expect_str_eq(logged(login, "message"), login);
-	cr_expect_str_eq(
-	    logged("INSERT INTO t: error 1062: Duplicate entry 'PLANTED'", "message"), "INSERT INTO t: error 1062");
-	cr_expect_str_eq(
-	    logged("a: error 1205: late; b: error 1644: PLANTED", "message"), "a: error 1205: late; b: error 1644");
+	cr_expect_str_eq(logged("INSERT INTO t: error 1062: Duplicate entry 'PLANTED'", "message"),
+	    "INSERT INTO t: error 1062" LEFT_OUT);
+	cr_expect_str_eq(logged("a: error 1205: late; b: error 1644: PLANTED", "message"),
+	    "a: error 1205: late; b: error 1644" LEFT_OUT);
 }

@@ -320,7 +320,7 @@ class Calls(ByHttp, Edges):
         proxy.at(CLAIM, error())
         consumer = self.consumer_behind(proxy)
         self.run_each(message("a", 42))
-        self.assertIn("refused by the test", consumer.log())
+        self.assertIn("error 1105", consumer.log())
         self.assertEqual(self.sql(CALLS), "a as a")
 
     def test_a_claim_that_meets_a_row_is_no_error(self):
@@ -348,7 +348,7 @@ class FailedLooks(InSqlBatches, Edges):
         return consumer.log()
 
     def test_a_look_that_fails_is_logged_and_repeated(self):
-        self.assertIn("refused by the test", self.fail_first(LOOK, error(), [42]))
+        self.assertIn("error 1105", self.fail_first(LOOK, error(), [42]))
 
     def test_so_is_the_look_of_a_batch(self):
         self.assertRegex(self.fail_first(LOOK_FOR_SEVERAL, cut, range(60)), "worker.*(Lost connection|2013)")

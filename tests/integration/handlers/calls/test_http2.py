@@ -85,7 +85,7 @@ class Http2(Calls):
         for concurrency, http2 in (None, "auto"), (1, "never"):
             self.use(concurrency, handler=self.handler | {"http2": http2}, max_attempts=1000)
             self.launch()
-            self.until_logged(self.process, "localhost")
+            self.until_logged(self.process, "trying again")
             self.stop(self.process)
             self.assertEqual((self.seen("idempotency-key"), self.marked()), ([], []))
         self.use(1, handler=self.handler, max_attempts=1000)

@@ -254,7 +254,8 @@ class Retention(Shop):
         self.assertIn("stays parked  a\n", self.relmq("parked", "replay", "--from", "table", "--yes", status=1))
         self.sql("UPDATE message_parked SET replay_at = NOW(6)")
         self.start("relmq", "parked", "watch")
-        self.until_logged(self.start("relmq-consumer"), "its replay is refused: the inbox may have forgotten")
+        self.until_logged(self.start("relmq-consumer"), "its replay is refused")
+        self.until(lambda: "the inbox may have forgotten" in self.relmq("trace", "a"))
 
 
 class Replays(Shop):
