@@ -55,10 +55,8 @@ static const char *const kinds[] = {
 	"HTTP #",
 	"the client certificate expired",
 	"the service ended while it had this message",
-	"statement #: error #",
 	"statement # changed no row",
 	"statement #",
-	"error #",
 	"payload is not JSON",
 	"no statements for type",
 	"the message has no message_id",
@@ -99,12 +97,22 @@ relmq__reason_kind relmq__reason_kind_of(const char *reason)
 	for (size_t i = 0; len == 0 && i < sizeof(kinds) / sizeof(kinds[0]); i++)
 		len = fitting(reason, kinds[i]);
 
+	const char *lead = reason;
 	if (begins(reason, "http://") || begins(reason, "https://"))
-		(void) snprintf(kind.text, sizeof(kind.text), "no answer over HTTP");
+		lead = "no answer over HTTP";
 	else if (begins(reason, "has failed for longer than "))
-		(void) snprintf(kind.text, sizeof(kind.text), "outage_limit is over");
+		lead = "outage_limit is over";
+	if (lead != reason)
+		len = strlen(lead);
+
+	/* The database's error follows the name of a statement, or the words about what relmq was doing. */
+	const char *error = strstr(reason, "error ");
+	size_t error_len = error != NULL && !begins(reason, "HTTP ") ? fitting(error, "error #:") : 0;
+	if (error_len == 0)
+		(void) snprintf(kind.text, sizeof(kind.text), "%.*s", (int) len, lead);
 	else
-		(void) snprintf(kind.text, sizeof(kind.text), "%.*s", (int) len, reason);
+		(void) snprintf(kind.text, sizeof(kind.text), "%.*s%s%.*s", (int) len, lead, len > 0 ? ": " : "",
+		    (int) error_len - 1, error);
 	return kind;
 }
 

@@ -1,2 +1,3 @@
 relmq_unit_test(envelope)
 relmq_unit_test(report)
+relmq_unit_test(reason)
