@@ -30,6 +30,7 @@ LEFT_OUT = {
     r"broker|.*\.bindings(\[\]\..*)?": "changes where messages go, which the scenes broker/* and queue/* do",
     r"publisher\.unroutable\..*": "needs events without a subscriber, which the scenes message/events-* write",
     r".*\.for_each": "needs an array, which the messages lack",
+    r".*\.handler\.verdict": "needs a service that answers with a verdict, which ./dev languages has",
     r".*\.when\[\]\..*": "changes with handler.when",
 }
 # The values that a type does not give, or where most values would break the application itself.
