@@ -103,6 +103,8 @@ def with_key(key, value):
     for name in parents:
         section = section[name[:-2]][0] if name.endswith("[]") else section.setdefault(name, {})
     section[last] = value
+    if key.startswith("rabbitmq.tls."):  # the changelog's step: the other keys of TLS need this one
+        section.setdefault("enabled", True)
     return config
 
 

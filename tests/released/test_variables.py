@@ -60,7 +60,8 @@ class Variables(OldAndNew):
             if key not in UNTRIED and not set(variables_of({key: ""})) <= tried:
                 values = (value for value in edge_values(description)
                           if json.dumps(value) != default and value not in GONE.get(key, ()))
-                self.assertTrue(any(self.is_taken_alike(variables_of({key: value})) for value in values), key)
+                beside = {"rabbitmq.tls": TLS | {"enabled": True}} if key.startswith("rabbitmq.tls.") else {}
+                self.assertTrue(any(self.is_taken_alike(variables_of(beside | {key: value})) for value in values), key)
 
     def test_urls_and_precedence(self):
         del self.config["mysql"]["host"]
