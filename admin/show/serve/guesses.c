@@ -32,8 +32,8 @@ static relmq__guesser *slot_of(relmq__guesses *all, const char *source, int64_t 
 	return unused;
 }
 
-/* To repeat a wrong password is no new guess. So a client that polls with an outdated one uses up no tries, and does not
- * lock out the other clients at its address. */
+/* To repeat a wrong password is no new guess. So a client that polls with an outdated one uses up no tries, and does
+ * not lock out the other clients at its address. */
 static void count_wrong(relmq__guesser *g, uint64_t digest)
 {
 	for (size_t i = 0; digest != 0 && i < RELMQ__KNOWN_GUESSES; i++)
