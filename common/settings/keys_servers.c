@@ -52,8 +52,8 @@ const relmq__config_key relmq__tls_keys[] = {
 	{ "write_timeout", DURATION(mysql_settings, write_timeout_ms), .fallback = "30s", .min = SECOND, \
 	    .max = 60 * MINUTE, .help = "Time-out for sending a statement; rounded up to whole seconds" }, \
 	{ "tls", SECTION(mysql_settings, tls, relmq__tls_settings), .sub = relmq__tls_keys, \
-	    .help = "TLS for the database. Without enabled, any other key here turns TLS on, and the certificate is " \
-	            "verified only if verify or ca_file is set" }
+	    .help = "TLS for the database. Without enabled, any other key turns TLS on; only verify or ca_file " \
+	            "makes it verify" }
 /* clang-format on */
 
 const relmq__config_key relmq__mysql_keys[] = {

@@ -149,7 +149,7 @@ class Pages(unittest.TestCase):
     def test_configuration_has_every_key(self):
         page = self.render("relmq", "--man-page-config")
         keys = re.findall(r"^\S+", ask("relmq", "--help-config").stdout, re.M)
-        self.assertEqual(re.findall(r"^ {5,7}(\S+) (?:=|\(required)", page, re.M), keys)
+        self.assertEqual(re.findall(r"^ {5,7}(\S+) (?:=|\(required|\(by host)", page, re.M), keys)
         self.assertIn('dlx.queues[].tiers = ["5s", "30s", "5m"]', page)
 
     def test_the_example_is_a_good_configuration(self):

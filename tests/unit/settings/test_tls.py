@@ -24,7 +24,7 @@ class TlsRule(Case):
                      self.refusal(rabbitmq={"hosts": ["localhost", "[::1]:1", "mq:1"]}),
                      self.refusal(rabbitmq={"host": "mq", "management_url": "https://mq", "tls": CA}),
                      self.refusal({"RELMQ_RABBITMQ_HOST": "mq", "RELMQ_RABBITMQ_MANAGEMENT_URL": "http://mq"})):
-            self.assertRegex(said, r"rabbitmq.tls.enabled: .*beyond loopback; set true \(or amqps://\).* false \(or amqp")
+            self.assertRegex(said, r"tls.enabled: .*beyond loopback; set true \(or amqps://\).* false \(or amqp://")
 
     def test_a_word_either_way_is_enough(self):
         for enabled, scheme in (True, "amqps"), (False, "amqp"):
