@@ -385,7 +385,8 @@ RELMQ_API void relmq_delivery_retry_after(relmq_delivery *d, int64_t delay_ms);
  * With RELMQ_RETRY: report that every message would fail now, because a service is down. Cannot fail.
  *
  * The transaction is rolled back, and no attempt is counted. The message keeps its place, and a batch is not halved.
- * For `pause_ms` this consumer begins no transaction for the queue, and other queues go on. `relmq status` has the reason.
+ * For `pause_ms` this consumer begins no transaction for the queue, and other queues go on. `relmq status` has the
+ * reason.
  *
  * Never pause for a fault of one message. Such a pause counts as a RETRY only when other messages have succeeded
  * between its pauses three times, or when its first pause is older than the queue's `outage_limit`.
