@@ -1,6 +1,7 @@
 """relmq-consumer with packed bodies, and with a web service that follows the manual."""
 
 import base64
+import collections
 import gzip
 import hashlib
 import http.server
@@ -46,6 +47,7 @@ class Service(http.server.BaseHTTPRequestHandler):
         if self.path == "/orders":
             ship(self.server.database, self.headers["X-Relmq-Inbox"], self.headers["X-Relmq-Inbox-Id"])
             status = 204 if repeated else 500
+            Services.claims.append(self.headers["X-Relmq-Inbox-Id"])
         elif self.path == "/token" and self.headers["Authorization"] != "Bearer new":
             status = 401
         self.send_response_only(status)
@@ -54,7 +56,7 @@ class Service(http.server.BaseHTTPRequestHandler):
 
 
 class Services(Relayed):
-    seen = {}
+    seen, claims = {}, []
 
     def prepare(self):
         super().prepare()
@@ -150,11 +152,12 @@ class Services(Relayed):
         self.until_sql(f"SELECT COUNT(*) FROM message_inbox WHERE state = 1 AND consumer IN ('orders', '{LONG_NAME}')",
                        len(ids) + 1)
         self.assertEqual(self.sql("SELECT COUNT(*), COUNT(DISTINCT id) FROM shipments"), "8 8")
+        self.assertEqual(list(collections.Counter(self.claims).values()), [2] * 8)
         # Handlers store these forms.
-        hashed = sorted(f"%%{hashlib.sha256(ids[i].encode()).hexdigest()} 1" for i in (3, 4, 6))
-        self.assertEqual(self.sql("SELECT msg_id, attempts FROM message_inbox WHERE consumer = 'orders/relmq-handler'"
+        hashed = sorted(f"%%{hashlib.sha256(ids[i].encode()).hexdigest()}" for i in (3, 4, 6))
+        self.assertEqual(self.sql("SELECT msg_id FROM message_inbox WHERE consumer = 'orders/relmq-handler'"
                                   " AND LENGTH(msg_id) < 99 ORDER BY 1").splitlines(),
-                         [*hashed, "a%20b 1", "a%2520b 1", "order-1 1"])
+                         [*hashed, "a%20b", "a%2520b", "order-1"])
         trace = json.loads(self.call("relmq", "trace", "--json", "order-1"))
         self.assertIn(("orders", "claimed"), [(event["consumer"], event["event"]) for event in trace["events"]])
         self.assertEqual([(now["consumer"], now["state"]) for now in trace["now"]], [("orders", "done")])
