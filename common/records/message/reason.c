@@ -1,8 +1,9 @@
 /* records/message/reason.c - reduces a reason to the words that its group shares, or to its kind. */
 #include "records/message/reason.h"
 
-#include <stdio.h>
 #include <string.h>
+
+#include "base/fit.h"
 
 enum { CODE_DIGITS = 4 };
 
@@ -109,9 +110,9 @@ relmq__reason_kind relmq__reason_kind_of(const char *reason)
 	const char *error = strstr(reason, "error ");
 	size_t error_len = error != NULL && !begins(reason, "HTTP ") ? fitting(error, "error #:") : 0;
 	if (error_len == 0)
-		(void) snprintf(kind.text, sizeof(kind.text), "%.*s", (int) len, lead);
+		(void) relmq__fit_text(kind.text, sizeof(kind.text), "%.*s", (int) len, lead);
 	else
-		(void) snprintf(kind.text, sizeof(kind.text), "%.*s%s%.*s", (int) len, lead, len > 0 ? ": " : "",
+		(void) relmq__fit_text(kind.text, sizeof(kind.text), "%.*s%s%.*s", (int) len, lead, len > 0 ? ": " : "",
 		    (int) error_len - 1, error);
 	return kind;
 }
@@ -123,6 +124,7 @@ const char *relmq__reason_logged(const char *reason)
 		return reason;
 
 	relmq__reason_kind kind = relmq__reason_kind_of(reason);
-	(void) snprintf(logged, sizeof(logged), "%s%ssee relmq trace", kind.text, kind.text[0] != '\0' ? "; " : "");
+	(void) relmq__fit_text(
+	    logged, sizeof(logged), "%s%ssee relmq trace", kind.text, kind.text[0] != '\0' ? "; " : "");
 	return logged;
 }
