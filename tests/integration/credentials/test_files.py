@@ -181,7 +181,7 @@ class Proxy(Peers):
         self.launch({"kind": "http", "url": self.url}, max_attempts=1)
         self.write(3, headers=f"JSON_OBJECT('note', REPEAT('x', {header_bytes}))")
         self.until(lambda: name in self.call("relmq", "status"))
-        self.until_logged(self.daemon, name)
+        self.until_logged(self.daemon, "the proxy")
         self.assertNotRegex(self.all_that_is_shown(), "cert_file|hunter22")
         self.assertEqual(self.sql("SELECT msg_id FROM message_parked"), "")
         self.stop(self.daemon)
