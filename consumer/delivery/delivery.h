@@ -376,6 +376,9 @@ bool relmq__is_repair(const relmq_delivery *d);
 amqp_bytes_t relmq__delivery_id_bytes(const relmq_delivery *d);
 /** What an external handler gets as the id of its effect: the message's id, unless once_per has chosen another. */
 amqp_bytes_t relmq__delivery_idempotency_key(const relmq_delivery *d);
+/** The reply_to that a handler sees. A saga's command has none: relmq answers it, and a handler's reply to the saga's
+ *  queue would start a saga, for whoever has written the command's headers. */
+amqp_bytes_t relmq__delivery_reply_to_bytes(const relmq_delivery *d);
 amqp_bytes_t relmq__delivery_type_bytes(const relmq_delivery *d);
 amqp_bytes_t relmq__delivery_routing_key_bytes(const relmq_delivery *d);
 /** The business key, or empty when the message has none. */

@@ -58,9 +58,14 @@ const char *relmq_delivery_type(const relmq_delivery *d)
 	return text(relmq__delivery_type_bytes(d));
 }
 
+amqp_bytes_t relmq__delivery_reply_to_bytes(const relmq_delivery *d)
+{
+	return d->saga.role == RELMQ__ROLE_NONE ? d->msg->props.reply_to : amqp_empty_bytes;
+}
+
 const char *relmq_delivery_reply_to(const relmq_delivery *d)
 {
-	return text(d->msg->props.reply_to);
+	return text(relmq__delivery_reply_to_bytes(d));
 }
 
 const char *relmq_delivery_correlation_id(const relmq_delivery *d)

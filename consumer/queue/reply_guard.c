@@ -67,8 +67,7 @@ static bool cut_to_work_queue(char *name)
 }
 
 /* Why the request must not name `reply_to`; NULL: it may. */
-static const char *objection(
-    relmq__reply_guard *guard, const relmq__consumer_queue *entry, const relmq_delivery *d, const char *reply_to)
+static const char *objection(relmq__reply_guard *guard, const relmq_delivery *d, const char *reply_to)
 {
 	relmq__takes_replies takes = RELMQ__TAKES_UNKNOWN;
 	if (!find(guard, reply_to, &takes)) {
@@ -83,23 +82,31 @@ static const char *objection(
 		return "a work queue that takes no replies: name a queue that has \"id_from\": \"correlation_id\", and"
 		       " answers no calls";
 
-	/* Anybody can write a saga's headers. A handler's own reply to such a command would start a saga. */
-	bool only_relmq_answers = d->saga.role != RELMQ__ROLE_NONE && !relmq__entry_uses_reply_to(entry);
-	if (takes == RELMQ__TAKES_SAGA_ANSWERS && !only_relmq_answers)
+	if (takes == RELMQ__TAKES_SAGA_ANSWERS && d->saga.role == RELMQ__ROLE_NONE)
 		return "the queue of a saga, where a reply would start one: name a queue of replies";
 	return NULL;
+}
+
+/* relmq answers a saga's command. Any other message can get a reply only from a handler that sees its reply_to. */
+static bool may_get_reply(const relmq__consumer_queue *entry, const relmq_delivery *d)
+{
+	if (d->saga.role != RELMQ__ROLE_NONE)
+		return true;
+	if (entry->handler.kind == RELMQ__HANDLER_SQL)
+		return relmq__entry_uses_reply_to(entry);
+	return entry->handler.kind != RELMQ__HANDLER_SAGA;
 }
 
 void relmq__reply_guard_judge(relmq__reply_guard *guard, const relmq__consumer_queue *entry, relmq_delivery *d)
 {
 	/* A handler in C sees only what precedes a NUL, so this compares the same. */
-	const char *reply_to = relmq_delivery_reply_to(d);
-	if (reply_to[0] == '\0')
+	const char *reply_to = d->msg->props.reply_to.len > 0 ? d->msg->props.reply_to.bytes : "";
+	if (reply_to[0] == '\0' || !may_get_reply(entry, d))
 		return;
 	if (relmq__delivery_id_bytes(d).len == 0) /* such a message is parked anyway, with its own reason */
 		return;
 
-	const char *why = objection(guard, entry, d, reply_to);
+	const char *why = objection(guard, d, reply_to);
 	if (why == NULL)
 		return;
 

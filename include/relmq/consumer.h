@@ -299,7 +299,7 @@ RELMQ_API const char *relmq_delivery_key(const relmq_delivery *d);
 RELMQ_API const char *relmq_delivery_type(const relmq_delivery *d);
 /** The name of the work queue whose handler runs. */
 RELMQ_API const char *relmq_delivery_queue(const relmq_delivery *d);
-/** The property reply_to: where the sender expects a reply. */
+/** The property reply_to: where the sender expects a reply. Empty for a saga's command, which relmq answers. */
 RELMQ_API const char *relmq_delivery_reply_to(const relmq_delivery *d);
 /** The property correlation_id, which ties a reply to its request. */
 RELMQ_API const char *relmq_delivery_correlation_id(const relmq_delivery *d);

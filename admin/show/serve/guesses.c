@@ -7,6 +7,10 @@
 
 enum { COST_MS = 5000, FREE_TRIES = 10, KEPT_MS = 24 * 3600 * 1000 };
 
+/* A client can have many addresses, or forge them behind a proxy that passes its X-Forwarded-For on. So the addresses
+ * that have never logged in also have a limit together. */
+enum { STRANGERS_COST_MS = 1000, STRANGERS_FREE_TRIES = 50 };
+
 void relmq__guesses_init(relmq__guesses *all, const char *noun)
 {
 	all->noun = noun;
@@ -34,15 +38,15 @@ static relmq__guesser *slot_of(relmq__guesses *all, const char *source, int64_t 
 
 /* To repeat a wrong password is no new guess. So a client that polls with an outdated one uses up no tries, and does
  * not lock out the other clients at its address. */
-static void count_wrong(relmq__guesser *g, uint64_t digest)
+static bool is_new_guess(relmq__guesser *g, uint64_t digest)
 {
 	for (size_t i = 0; digest != 0 && i < RELMQ__KNOWN_GUESSES; i++)
 		if (g->wrong[i] == digest)
-			return;
+			return false;
 
 	memmove(g->wrong + 1, g->wrong, sizeof(g->wrong) - sizeof(g->wrong[0]));
 	g->wrong[0] = digest;
-	g->forgotten_at_ms += COST_MS;
+	return true;
 }
 
 bool relmq__guesses_admit(relmq__guesses *all, const relmq__guess *guess, int64_t now_ms)
@@ -52,16 +56,25 @@ bool relmq__guesses_admit(relmq__guesses *all, const relmq__guess *guess, int64_
 	if (g->forgotten_at_ms < now_ms)
 		g->forgotten_at_ms = now_ms;
 
+	if (all->strangers_forgotten_at_ms < now_ms)
+		all->strangers_forgotten_at_ms = now_ms;
+
+	bool is_stranger = !guess->has_cookie && (g->kept_ms <= now_ms || g == &all->others);
 	bool admitted = g->forgotten_at_ms - now_ms <= (FREE_TRIES - 1) * COST_MS;
-	if (admitted && guess->right)
+	if (is_stranger && all->strangers_forgotten_at_ms - now_ms > (STRANGERS_FREE_TRIES - 1) * STRANGERS_COST_MS)
+		admitted = false;
+
+	if (admitted && guess->right) {
 		g->kept_ms = now_ms + KEPT_MS;
-	else if (admitted)
-		count_wrong(g, guess->digest);
+	} else if (admitted && is_new_guess(g, guess->digest)) {
+		g->forgotten_at_ms += COST_MS;
+		all->strangers_forgotten_at_ms += is_stranger ? STRANGERS_COST_MS : 0;
+	}
 	(void) pthread_mutex_unlock(&all->lock);
 
 	if (!admitted)
-		relmq__repeats_log(&all->log, "%s has sent too many wrong %ss, and gets one try in %d s", guess->source,
-		    all->noun, COST_MS / 1000);
+		relmq__repeats_log(&all->log, "%s must wait %d s, since too many wrong %ss have come", guess->source,
+		    COST_MS / 1000, all->noun);
 	else if (!guess->right)
 		relmq__repeats_log(&all->log, "%s has sent a wrong %s", guess->source, all->noun);
 	return admitted;

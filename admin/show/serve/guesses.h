@@ -15,6 +15,7 @@ enum { RELMQ__GUESSERS_MAX = 256, RELMQ__SOURCE_SIZE = 64, RELMQ__KNOWN_GUESSES 
 typedef struct relmq__guess {
 	char source[RELMQ__SOURCE_SIZE];
 	bool right;
+	bool has_cookie; /* of an earlier login */
 	uint64_t digest; /* of what was sent; the client must be unable to compute it */
 } relmq__guess;
 
@@ -29,6 +30,7 @@ typedef struct relmq__guesses {
 	const char *noun; /* "password" or "secret" */
 	pthread_mutex_t lock;
 	relmq__guesser slots[RELMQ__GUESSERS_MAX], others; /* `others`: all sources that found no slot */
+	int64_t strangers_forgotten_at_ms;                 /* as forgotten_at_ms, for all that never logged in */
 	relmq__repeats log;                                /* one line a minute, however many sources guess */
 } relmq__guesses;
 

@@ -92,14 +92,14 @@ static bool may_try(visit *v, const char *sent, bool right)
 
 	(void) snprintf(name, sizeof(name), "relmq-%.8s", relmq__access_sign(s, "", "name").text);
 	const char *cookie = MHD_lookup_connection_value(v->connection, MHD_COOKIE_KIND, name);
-	bool has_cookie = relmq__access_signed(s, "", "cookie", cookie);
-	if (has_cookie) {
+	guess.has_cookie = relmq__access_signed(s, "", "cookie", cookie);
+	if (guess.has_cookie) {
 		size_t len = strlen(guess.source);
 		(void) snprintf(guess.source + len, sizeof(guess.source) - len, " (with a cookie)");
 	}
 
 	bool admitted = relmq__guesses_admit(&v->web->guesses, &guess, relmq__now_ms());
-	if (admitted && right && !has_cookie)
+	if (admitted && right && !guess.has_cookie)
 		(void) snprintf(v->cookie, sizeof(v->cookie), "%s=%s; Max-Age=31536000; HttpOnly; SameSite=Lax", name,
 		    relmq__access_sign(s, "", "cookie").text);
 	return admitted;
@@ -119,7 +119,7 @@ static bool logs_in(visit *v)
 	bool right = relmq__access_password(s, login, user);
 	const char *sent = relmq__access_login(login, "Basic ");
 	if (sent != NULL && !may_try(v, sent, right))
-		return refuse(v, MHD_HTTP_TOO_MANY_REQUESTS, "too many wrong passwords from your address: wait 5 s");
+		return refuse(v, MHD_HTTP_TOO_MANY_REQUESTS, "too many wrong passwords: wait 5 s");
 	if (!right)
 		return refuse(v, MHD_HTTP_UNAUTHORIZED, "log in with any user name and the password of relmq serve");
 
@@ -145,8 +145,7 @@ static bool knows_secret(visit *v)
 	if (sent != NULL) {
 		const relmq__guess guess = guess_of(v, sent, right);
 		if (!relmq__guesses_admit(&v->web->secret_guesses, &guess, relmq__now_ms()))
-			return refuse(
-			    v, MHD_HTTP_TOO_MANY_REQUESTS, "too many wrong secrets from your address: wait 5 s");
+			return refuse(v, MHD_HTTP_TOO_MANY_REQUESTS, "too many wrong secrets: wait 5 s");
 	}
 
 	if (!right)
@@ -154,12 +153,22 @@ static bool knows_secret(visit *v)
 	return true;
 }
 
+static bool comes_through_proxy(const visit *v)
+{
+	static const char *const signs[] = { "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-IP",
+		"Forwarded", "Via" };
+	for (size_t i = 0; i < sizeof(signs) / sizeof(signs[0]); i++)
+		if (header(v, signs[i]) != NULL)
+			return true;
+	return false;
+}
+
 /* Metrics and the health check show no message. So the programs of this machine read them without a password, and what
  * they send as one is not looked at. The client of a proxy on loopback is no such program. */
 static bool may_monitor(visit *v)
 {
 	const relmq__serve_settings *s = &v->web->settings->serve;
-	bool is_local = v->web->on_loopback && header(v, "X-Forwarded-For") == NULL &&
+	bool is_local = v->web->on_loopback && !comes_through_proxy(v) &&
 	    relmq__access_host_is_local(socket_of(v->connection), header(v, "Host"));
 	if (is_local || !relmq__access_has_password(s))
 		return true;

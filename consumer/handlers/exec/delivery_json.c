@@ -59,7 +59,7 @@ void relmq__delivery_json(relmq__buf *out, const relmq_delivery *d)
 		add_text(out, "content_encoding", relmq__encoding_of(d->msg));
 	if (p->correlation_id.len > 0)
 		add_text(out, "correlation_id", p->correlation_id);
-	if (p->reply_to.len > 0)
+	if (relmq__delivery_reply_to_bytes(d).len > 0)
 		add_text(out, "reply_to", p->reply_to);
 	if (created_us > 0)
 		relmq__json_int(out, "created_us", created_us);

@@ -330,7 +330,7 @@ bool relmq__http_headers_of(struct curl_slist **list, relmq_delivery *d, const r
 	add(&w, "X-Relmq-Key", relmq__msg_header_bytes(d->msg, "x-relmq-key"));
 	add(&w, "X-Relmq-Repairs", relmq__msg_header_bytes(d->msg, "x-relmq-repairs"));
 	add(&w, "X-Relmq-Type", property(d, AMQP_BASIC_TYPE_FLAG, d->msg->props.type));
-	add(&w, "X-Relmq-Reply-To", property(d, AMQP_BASIC_REPLY_TO_FLAG, d->msg->props.reply_to));
+	add(&w, "X-Relmq-Reply-To", property(d, AMQP_BASIC_REPLY_TO_FLAG, relmq__delivery_reply_to_bytes(d)));
 	add(&w, "X-Relmq-Correlation-Id", property(d, AMQP_BASIC_CORRELATION_ID_FLAG, d->msg->props.correlation_id));
 	add(&w, "X-Relmq-Queue", amqp_cstring_bytes(relmq_delivery_queue(d)));
 	add(&w, "X-Relmq-Exchange", amqp_cstring_bytes(relmq_delivery_exchange(d)));

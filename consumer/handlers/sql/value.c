@@ -256,7 +256,7 @@ static const char *read_value(relmq__sql_source *s, const relmq__sql_part *param
 	case RELMQ__SQL_ROUTING_KEY:
 		return found_text(v, relmq__delivery_routing_key_bytes(s->d));
 	case RELMQ__SQL_REPLY_TO:
-		return found_text(v, s->d->msg->props.reply_to);
+		return found_text(v, relmq__delivery_reply_to_bytes(s->d));
 	case RELMQ__SQL_CORRELATION_ID:
 		return found_text(v, s->d->msg->props.correlation_id);
 	case RELMQ__SQL_CONTENT_ENCODING:

@@ -41,7 +41,10 @@ app.kubernetes.io/component: {{ last . }}
 {{/* Not empty if Prometheus or KEDA must log in with the secret of services, because the password allows actions. */}}
 {{- define "relmq.scrapesWithSecret" -}}
 {{- $serve := set (include "relmq.part" (list . "serve") | fromYaml) "top" . }}
-{{- $acts := eq (include "relmq.setting" (list $serve "serve" "actions" false)) "true" }}
+{{- $acts := false }}
+{{- range list .Values.secrets.RELMQ_SERVE_ACTIONS (include "relmq.setting" (list $serve "serve" "actions" false)) }}
+{{- $acts = or $acts (has (toString . | lower) (list "true" "1")) }}
+{{- end }}
 {{- if and $acts (or .Values.monitoring.serviceMonitor (.Values.autoscaling).enabled) }}yes{{ end }}
 {{- end }}
 

@@ -8,6 +8,9 @@
 {{- if and $withSecret (not (or $secret .Values.secrets.RELMQ_SERVE_SECRET)) }}
 {{- fail "with serve.actions, Prometheus and KEDA must not get the page's password: set secrets.RELMQ_SERVE_SECRET" }}
 {{- end }}
+{{- if and $withSecret (dig "serve" "secret_file" "" .Values.config) }}
+{{- fail "scrapes send RELMQ_SERVE_SECRET, which config.serve.secret_file would overrule: remove that key" }}
+{{- end }}
 apiVersion: v1
 kind: Service
 metadata:

@@ -102,5 +102,18 @@ class ReplyTo(Case):
         self.start("relmq", "run", config=config)
         self.connect()
         self.request("step", "refunds", **AS_COMMAND)
+        self.expect_parked(config, 1)
+
         self.request("quotes", "order.saga", **AS_COMMAND)
-        self.expect_parked(config, 2)
+        self.until_sql("SELECT LENGTH(payload), status FROM message_outbox", "0 1")  # only relmq's own answer
+        self.assertEqual((self.number("SELECT COUNT(*) FROM message_saga"), self.effects()), (0, []))
+
+    def test_a_message_runs_if_its_handler_cannot_reply(self):
+        asked = STEP | {"handler": {"kind": "sql", "statements": [
+            "INSERT INTO effects VALUES (CONCAT('step', COALESCE(:reply_to, '')), 0)"]}}
+        self.start("relmq", "run", config=self.set_up(asked, REFUNDS, sagas=[SAGA]))
+        for queue in "order.saga", "refunds":
+            self.sql("INSERT INTO message_outbox (routing_key, msg_id, properties, payload)"
+                     """ VALUES (%s, 'm', '{"reply_to": "refunds"}', '{"total": 1}')""", queue)
+        self.until(self.effects, ["refunds 1", "step 0"])
+        self.until_sql("SELECT state FROM message_saga", 4)

@@ -183,9 +183,9 @@ Test(page_parts, many_addresses_gain_few_tries_and_lock_out_nobody_who_is_known)
 		(void) snprintf(source, sizeof(source), "%d", i % 1000);
 		tries += admits(&all, source, false, 2);
 	}
-	cr_assert_eq(tries, 10 * RELMQ__GUESSERS_MAX);
+	cr_assert_eq(tries, 50);
 	cr_assert(admits(&all, "operator", true, 3));
-	cr_assert(!admits(&all, "0", true, 5001), "a right guess looks like a wrong one");
-	cr_assert(admits(&all, "0", false, 5002));
-	cr_assert(!admits(&all, "0", false, 5003));
+	cr_assert(!admits(&all, "0", true, 1001), "a right guess looks like a wrong one");
+	cr_assert(admits(&all, "0", false, 1002));
+	cr_assert(!admits(&all, "1", false, 1003));
 }

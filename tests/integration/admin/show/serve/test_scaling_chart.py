@@ -60,7 +60,7 @@ class Chart(unittest.TestCase):
     def test_no_scraper_gets_a_password_that_allows_actions(self):
         scraped = ON | {"monitoring": {"serviceMonitor": True}}
         for actions in ({"config": VALUES["config"] | {"serve": {"actions": True}}},
-                        {"serve": {"env": {"RELMQ_SERVE_ACTIONS": "true"}}}):
+                        {"serve": {"env": {"RELMQ_SERVE_ACTIONS": "True"}}}):
             render(actions)
             self.assertIn("RELMQ_SERVE_SECRET", helm(scraped | actions, status=1).stderr)
 
