@@ -135,7 +135,10 @@ static int exit_status(relmq_code code, const relmq__error *err)
 {
 	if (code == RELMQ_OK)
 		return RELMQ__EXIT_OK;
-	LOG_ERROR("consumer", "%s", err->text);
+	if (err->code == RELMQ_ECONFIG)
+		relmq__log_whole(RELMQ_LOG_ERROR, "consumer", err->text);
+	else
+		LOG_ERROR("consumer", "%s", err->text);
 	return code == RELMQ_ECONFIG ? RELMQ__EXIT_USAGE : RELMQ__EXIT_FAILED;
 }
 

@@ -9,6 +9,7 @@
 #include "admin/checks/parts.h"
 #include "admin/checks/repair/repair.h"
 #include "admin/checks/zone.h"
+#include "base/db_error_text.h"
 #include "base/error.h"
 #include "base/log.h"
 #include "program/program.h"
@@ -252,7 +253,9 @@ static bool check_run(const relmq__settings *s, const relmq__check_settings *che
 	if (options->json && !r.skipped)
 		rc = print_json(&r, rc, &err);
 	(void) fflush(stdout);
-	if (rc != RELMQ_OK)
+	if (rc != RELMQ_OK && options->due && relmq__db_error_cut_values(err.text))
+		(void) relmq__program_fail("reconcile %s: %s; `relmq status` has the details", check->name, err.text);
+	else if (rc != RELMQ_OK)
 		(void) relmq__program_fail("reconcile %s: %s", check->name, err.text);
 
 	relmq__check_findings_free(r.result.findings);
@@ -295,7 +298,9 @@ static int read_options(const relmq__settings *s, const relmq__args *a, relmq__c
 		.limit = limit != NULL ? strtoull(limit, NULL, 10) : DEFAULT_LIMIT,
 	};
 
-	if (limit != NULL && strcmp(limit, "all") == 0)
+	if (limit == NULL && o->due && !o->json) /* a scheduler writes the output into its log */
+		o->limit = 0;
+	else if (limit != NULL && strcmp(limit, "all") == 0)
 		o->limit = UINT64_MAX;
 	else if (limit != NULL && (limit[0] == '\0' || limit[strspn(limit, "0123456789")] != '\0'))
 		return relmq__program_misuse("reconcile: --limit takes a number, or all");

@@ -57,7 +57,7 @@ static const char *end_of_name(const char *open)
 
 /* A backtick without a partner counts, because another text of the sentence may have one. A line break counts as a
  * blank, which it may become. */
-static bool may_open_command(const char *text)
+bool relmq__code_may_mark_command(const char *text)
 {
 	for (const char *open = text; (open = strchr(open, '`')) != NULL; open++) {
 		if (!opens(text, open) && !isspace((unsigned char) open[-1]))
@@ -73,7 +73,7 @@ static bool may_open_command(const char *text)
 
 void relmq__code_unmark_commands(char *text)
 {
-	if (!may_open_command(text))
+	if (!relmq__code_may_mark_command(text))
 		return;
 	for (char *backtick = text; (backtick = strchr(backtick, '`')) != NULL;)
 		*backtick = '\'';

@@ -10,8 +10,12 @@
 void relmq__log_set_level(relmq_log_level max);
 const char *relmq__log_level_name(relmq_log_level level);
 bool relmq__log_on(relmq_log_level level);
+/** Leaves out the text of a database's error that may quote a value. Pass a message's reason through
+ *  relmq__reason_logged(). */
 void relmq__log_write(relmq_log_level level, const char *subject, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
+/** For a text that concerns no message, such as the server's refusal of a statement in the configuration. */
+void relmq__log_whole(relmq_log_level level, const char *subject, const char *text);
 
 #define RELMQ_LOG(level, subject, ...)                                 \
 	do {                                                           \

@@ -53,16 +53,17 @@ static char *find_in_path(const char *name)
 	return NULL;
 }
 
-/* The headers for a collector of telemetry hold its token, and so may the user part or the query of its address. */
-static bool is_telemetry_secret(const char *variable)
+/* The headers for a collector of telemetry hold its token. So may the user part or the query of a URL, be it the
+ * collector's, or a handler's in a variable that sets the queues. */
+static bool has_token(const char *variable)
 {
-	const char *value = variable + strcspn(variable, "=");
-	if (strncmp(variable, "OTEL_", strlen("OTEL_")) != 0)
-		return false;
-
-	if (strstr(variable, "_HEADERS=") != NULL)
+	bool is_telemetry = strncmp(variable, "OTEL_", strlen("OTEL_")) == 0;
+	if (is_telemetry && strstr(variable, "_HEADERS=") != NULL)
 		return true;
-	return strstr(variable, "_ENDPOINT=") != NULL && strpbrk(value, "@?") != NULL;
+
+	const char *url = strstr(variable, "://");
+	bool is_read = is_telemetry || strncmp(variable, "RELMQ_", strlen("RELMQ_")) == 0;
+	return is_read && url != NULL && strpbrk(url, "@?") != NULL;
 }
 
 /* Does a child get this environment variable? Not relmq's secrets, and not the variables with which the child could
@@ -73,7 +74,7 @@ static bool is_inherited(const char *variable)
 	for (size_t i = 0; i < sizeof(withheld) / sizeof(withheld[0]); i++)
 		if (strncmp(variable, withheld[i], strlen(withheld[i])) == 0)
 			return false;
-	return !relmq__variables_is_secret(variable) && !is_telemetry_secret(variable);
+	return !relmq__variables_is_secret(variable) && !has_token(variable);
 }
 
 static char **copy_environment(void)

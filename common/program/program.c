@@ -17,6 +17,8 @@
 
 #include <relmq/version.h>
 
+#include "base/code_span.h"
+#include "base/db_error_text.h"
 #include "base/failpoint.h"
 #include "base/fit.h"
 #include "base/log.h"
@@ -42,6 +44,7 @@ typedef struct call { /* what the command line asks for */
 
 static const relmq__program *program;
 static relmq__mistyped mistyped; /* a mistyped name on the command line, until an error has hinted at it */
+static char **command_line;      /* ends with NULL */
 
 /* --- process 1 ------------------------------------------------------------------------------- */
 
@@ -114,6 +117,18 @@ static void init_if_first(void)
 
 /* --- messages -------------------------------------------------------------------------------- */
 
+/* An error often repeats a word of the command line, which may be an id that a stranger has chosen. */
+static bool repeats_marked_word(const char *text)
+{
+	for (char *const *word = command_line; word != NULL && *word != NULL; word++) {
+		const char *value = strncmp(*word, "--", 2) == 0 ? *word + strcspn(*word, "=") : *word;
+		value += *value == '=';
+		if (relmq__code_may_mark_command(value) && strstr(text, value) != NULL)
+			return true;
+	}
+	return false;
+}
+
 /* Prints exactly one line, whatever a peer or a file put into the text. */
 static void say(const char *fmt, va_list args, const char *tail)
 {
@@ -126,6 +141,11 @@ static void say(const char *fmt, va_list args, const char *tail)
 			(void) relmq__fit_text(raw, sizeof(raw), "%s; did you mean %s?", raw, mistyped.meant);
 		mistyped.word = NULL;
 	}
+
+	if (relmq__log_is_json())
+		(void) relmq__db_error_cut_values(raw);
+	if (repeats_marked_word(raw))
+		relmq__code_unmark_commands(raw);
 
 	relmq__redact_url_passwords(raw);
 	relmq__proposal_copy(raw, sizeof(raw), raw);
@@ -536,6 +556,7 @@ int relmq__program_main(const relmq__program *p, int argc, char **argv)
 {
 	call c = { .mode = RUN };
 	program = p;
+	command_line = argv;
 
 	hide_process();
 	keep_standard_files();

@@ -185,11 +185,12 @@ void relmq__config_show(const relmq__config_key *table, const void *in, relmq__b
 
 /* --- URLs --------------------------------------------------------------------------- */
 
-/* The length of a URL's `rest` inside a JSON string. `quote` is a character that ends the URL too. */
-static size_t url_length(const char *rest, char quote)
+/* The length of a URL's `rest` inside a JSON string. `quote`, as JSON writes it, ends the URL too. */
+static size_t url_length(const char *rest, const char *quote)
 {
 	size_t len = 0;
-	while (rest[len] != '\0' && rest[len] != '"' && rest[len] != ' ' && rest[len] != quote) {
+	while (rest[len] != '\0' && rest[len] != '"' && rest[len] != ' ' &&
+	    strncmp(rest + len, quote, strlen(quote)) != 0) {
 		if (strncmp(rest + len, "\\u00", strlen("\\u00")) == 0) /* a control character, such as a line end */
 			break;
 		len += rest[len] == '\\' ? 2 : 1;
@@ -219,10 +220,15 @@ void relmq__config_hide_urls(const char *json, relmq__buf *out)
 		const char *scheme = rest;
 		while (scheme > done && isalnum((unsigned char) scheme[-1]))
 			scheme--;
-		bool is_quoted = scheme > done && scheme[-1] == '\''; /* as in SQL */
+
+		const char *quote = " "; /* a URL in SQL stands between quotes */
+		if (scheme > done && scheme[-1] == '\'')
+			quote = "'";
+		else if (scheme > done + 1 && strncmp(scheme - 2, "\\\"", 2) == 0)
+			quote = "\\\"";
 
 		rest += strlen("://");
-		size_t len = url_length(rest, is_quoted ? '\'' : ' ');
+		size_t len = url_length(rest, quote);
 		relmq__buf_add(out, done, (size_t) (rest - done));
 		add_url_without_secrets(rest, len, out);
 		done = rest + len;

@@ -9,6 +9,7 @@
 
 #include "base/error.h"
 #include "base/fit.h"
+#include "base/sentence.h"
 #include "dlx/commands/commands.h"
 #include "dlx/commands/copies.h"
 #include "dlx/commands/input.h"
@@ -104,7 +105,8 @@ static relmq_code read_record(importing *in, each_fn fn, relmq__error *err)
 	if (++in->bad <= BAD_SHOWN) {
 		bool breaks_off = explain(input, why);
 		relmq__progress_line_clear(&in->progress);
-		(void) relmq__program_fail("line %llu: %s%s", (unsigned long long) input->line, why,
+		(void) relmq__program_fail("line %llu: %s%s", (unsigned long long) input->line,
+		    relmq__sentence_of("%s", why).text,
 		    breaks_off && input->cut ? " (the file ends in the middle of it)" : "");
 	}
 	return RELMQ_OK;

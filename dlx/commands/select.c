@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/fit.h"
-#include "base/sentence.h"
 #include "dlx/operate/unlimited.h"
 #include "dlx/parking/resend.h"
 #include "program/program.h"
@@ -305,8 +304,7 @@ int relmq__selector_tell_missing(relmq__selector *s, const relmq__walk *w)
 		    "warning: a parking queue has another reader; messages that it holds were not seen");
 	for (int i = 0; i < s->id_count && !w->enough; i++)
 		if (!s->found[i])
-			status = relmq__program_fail(
-			    "%s", relmq__sentence_of("no parked message has id %s", s->ids[i]).text);
+			status = relmq__program_fail("no parked message has id %s", s->ids[i]);
 
 	if (s->rows.damaged > 0 && !s->rows.hurried)
 		status =

@@ -6,7 +6,6 @@
 #include "admin/develop/trying/message.h"
 #include "admin/develop/trying/wait.h"
 #include "base/error.h"
-#include "base/sentence.h"
 #include "consumer/trial/trial.h"
 #include "dlx/operate/operate.h"
 #include "program/action.h"
@@ -132,10 +131,8 @@ static int check_export(const try_job *r, const relmq__typed_message *m)
 	if (e.wrong[0] != '\0')
 		return relmq__program_misuse("try: %s, message %zu: %s", m->source, e.number, e.wrong);
 	if (chosen == 0)
-		return relmq__program_misuse("%s",
-		    relmq__sentence_of("try: %s has no message%s%s of queue %s", m->source,
-		        r->parked_id != NULL ? " " : "", r->parked_id != NULL ? r->parked_id : "", r->queue)
-		        .text);
+		return relmq__program_misuse("try: %s has no message%s%s of queue %s", m->source,
+		    r->parked_id != NULL ? " " : "", r->parked_id != NULL ? r->parked_id : "", r->queue);
 	if (chosen > 1 && r->calls)
 		return relmq__program_misuse("try: --call takes one message: choose it with --parked ID");
 	return RELMQ__EXIT_OK;

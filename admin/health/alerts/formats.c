@@ -12,6 +12,7 @@
 #include "base/base64.h"
 #include "base/hash.h"
 #include "base/minmax.h"
+#include "base/sentence.h"
 #include "base/utf8.h"
 #include "json/write.h"
 
@@ -22,7 +23,8 @@ static char *headline(const relmq__alert *a, char out[TEXT_SIZE])
 {
 	const relmq__ticket *t = a->ticket;
 	(void) snprintf(out, TEXT_SIZE, "%s %s%s%s%s %s", a->closing ? "RESOLVED" : "PROBLEM", t->name,
-	    t->subject[0] != '\0' ? " " : "", t->subject, a->closing ? ", was:" : ":", t->sentence);
+	    t->subject[0] != '\0' ? " " : "", relmq__sentence_of("%s", t->subject).text, a->closing ? ", was:" : ":",
+	    t->sentence);
 	return out;
 }
 

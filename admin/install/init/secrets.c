@@ -40,14 +40,23 @@ static int add_secret(relmq__init *in, relmq__init_file file, const char *variab
 	return RELMQ__EXIT_OK;
 }
 
+/* The wrappers split the header at commas, and their frameworks differ in how they read other bytes than ASCII. */
+static bool fits_header(const char *token)
+{
+	for (const char *c = token; *c != '\0'; c++)
+		if (*c <= ' ' || *c > '~' || *c == ',')
+			return false;
+	return true;
+}
+
 int relmq__init_make_secrets(relmq__init *in)
 {
 	add_password(&in->contents[RELMQ__INIT_MYSQL_PASSWORD], in->s.mysql.password);
 	add_password(&in->contents[RELMQ__INIT_RABBITMQ_PASSWORD], in->s.rabbitmq.password);
 
 	const char *token = getenv("RELMQ_TOKEN");
-	if (relmq__args_has(in->args, "--url") && token != NULL && strpbrk(token, ", \t") != NULL)
-		return relmq__program_misuse("init: RELMQ_TOKEN has a comma or a blank; choose a token without");
+	if (relmq__args_has(in->args, "--url") && token != NULL && !fits_header(token))
+		return relmq__program_misuse("init: RELMQ_TOKEN may have only ASCII characters, and no comma or blank");
 
 	int status = add_secret(in, RELMQ__INIT_PAGE_PASSWORD, "RELMQ_SERVE_PASSWORD", PASSWORD_BYTES);
 	if (status == RELMQ__EXIT_OK && relmq__args_has(in->args, "--url")) {

@@ -5,7 +5,6 @@
 
 #include "admin/messages/outbox/outbox.h"
 #include "base/cell.h"
-#include "base/sentence.h"
 #include "program/program.h"
 #include "program/table.h"
 
@@ -242,10 +241,8 @@ static int find_ids(const job *j, const relmq__outbox_ref *ref, relmq__buf *ids)
 	if (mysql_num_rows(res) == 0)
 		status = relmq__program_fail("no %s: it was sent and deleted, or never was", name);
 	else if (mysql_num_rows(res) > RELMQ__OUTBOX_IDS_MAX)
-		status = relmq__program_fail("%s",
-		    relmq__sentence_of(
-		        "more than %d rows have msg_id %s: name them by row id", RELMQ__OUTBOX_IDS_MAX, ref->msg_id)
-		        .text);
+		status = relmq__program_fail(
+		    "more than %d rows have msg_id %s: name them by row id", RELMQ__OUTBOX_IDS_MAX, ref->msg_id);
 	else
 		for (MYSQL_ROW row; (row = mysql_fetch_row(res)) != NULL;)
 			relmq__buf_add(ids, &(uint64_t){ strtoull(row[0], NULL, 10) }, sizeof(uint64_t));

@@ -6,7 +6,6 @@
 #include "base/error.h"
 #include "base/fit.h"
 #include "base/minmax.h"
-#include "base/sentence.h"
 #include "db/list.h"
 #include "db/literal.h"
 
@@ -204,7 +203,7 @@ relmq_code relmq__outbox_named(
 void relmq__outbox_name(const relmq__outbox_ref *ref, char *out, size_t size)
 {
 	if (ref->msg_id != NULL)
-		(void) relmq__fit_text(out, size, "%s", relmq__sentence_of("row with msg_id %s", ref->msg_id).text);
+		(void) relmq__fit_text(out, size, "row with msg_id %s", ref->msg_id);
 	else
 		(void) snprintf(out, size, "row %llu", (unsigned long long) ref->id);
 }

@@ -242,10 +242,8 @@ static int sum_up(job *j, relmq_code code)
 
 	for (char *const *id = j->filter.ids; *id != NULL && !j->more; id++)
 		if (!relmq__idset_has(&j->found, relmq__hash(*id, strlen(*id))))
-			j->failed =
-			    relmq__program_fail("%s",
-			        relmq__sentence_of("no waiting message %s matches: relmq trace says where it is", *id)
-			            .text) != RELMQ__EXIT_OK;
+			j->failed = relmq__program_fail("no waiting message %s matches: relmq trace says where it is",
+			                *id) != RELMQ__EXIT_OK;
 
 	if (j->acts && done < count)
 		return relmq__program_fail(

@@ -5,7 +5,6 @@
 #include "admin/trace/saga/command.h"
 #include "base/cell.h"
 #include "base/fit.h"
-#include "base/sentence.h"
 #include "program/program.h"
 #include "program/proposal.h"
 #include "json/write.h"
@@ -103,11 +102,9 @@ static int change_saga(
 		    r->verb, err->text, relmq__shell_last(saga->id).text);
 
 	if (!change.changed)
-		return relmq__program_fail("%s",
-		    relmq__sentence_of("saga %s: %s is %s, and %s needs a saga that is %s; nothing was changed",
-		        r->verb, r->id, change.found ? relmq__saga_state_name(change.before) : "deleted", r->verb,
-		        words[r->event].needs)
-		        .text);
+		return relmq__program_fail("saga %s: %s is %s, and %s needs a saga that is %s; nothing was changed",
+		    r->verb, r->id, change.found ? relmq__saga_state_name(change.before) : "deleted", r->verb,
+		    words[r->event].needs);
 
 	if (r->json)
 		return print_json(saga, &change);
@@ -121,10 +118,9 @@ int relmq__sagas_change(relmq__db *db, const relmq__sagas *found, const relmq__s
 	relmq__command_action c;
 	relmq__error err = {};
 	if (found->count > 1)
-		return relmq__program_fail("%s",
-		    relmq__sentence_of("saga %s: %zu sagas have the id %s; choose one, as with --saga %s or --saga %s",
-		        r->verb, found->count, r->id, saga[0].name, saga[1].name)
-		        .text);
+		return relmq__program_fail(
+		    "saga %s: %zu sagas have the id %s; choose one, as with --saga %s or --saga %s", r->verb,
+		    found->count, r->id, saga[0].name, saga[1].name);
 
 	int nth = (int) r->event - RELMQ__SAGA_ON_RETRY;
 	relmq__command_action_init(

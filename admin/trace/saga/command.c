@@ -6,7 +6,6 @@
 
 #include "admin/admin.h"
 #include "base/error.h"
-#include "base/sentence.h"
 #include "program/program.h"
 #include "program/proposal.h"
 #include "schema/migrate.h"
@@ -95,12 +94,10 @@ static int run_on_id(relmq__db *db, const relmq__sagas_request *r)
 	if (code != RELMQ_OK)
 		status = relmq__program_fail("saga %s: %s", r->verb, err.text);
 	else if (found.count == 0)
-		status = relmq__program_fail("%s",
-		    relmq__sentence_of("saga %s: database %s has no saga %swith the id %s; "
-		                       "`relmq trace%s` finds a start that waits or is parked",
-		        r->verb, db->settings->database, r->name != NULL ? "of that kind " : "", r->id,
-		        relmq__shell_last(r->id).text)
-		        .text);
+		status = relmq__program_fail("saga %s: database %s has no saga %swith the id %s; "
+		                             "`relmq trace%s` finds a start that waits or is parked",
+		    r->verb, db->settings->database, r->name != NULL ? "of that kind " : "", r->id,
+		    relmq__shell_last(r->id).text);
 	else
 		status = is_change(r) ? relmq__sagas_change(db, &found, r) : relmq__sagas_show(&found, r);
 

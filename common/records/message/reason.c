@@ -48,6 +48,8 @@ static size_t fitting(const char *text, const char *form)
 	return at;
 }
 
+#define HAS_NO_ID "the message has no message_id"
+
 /* The beginnings of the reasons that relmq words itself, the longer of two first. A handler can choose any reason, so
  * nothing but these words and their short numbers is ever passed on. */
 static const char *const kinds[] = {
@@ -60,7 +62,7 @@ static const char *const kinds[] = {
 	"statement #",
 	"payload is not JSON",
 	"no statements for type",
-	"the message has no message_id",
+	HAS_NO_ID,
 	"the message has no key",
 	"the message has no value for once_per",
 	"the handler gave no answer within # ms",
@@ -124,7 +126,8 @@ const char *relmq__reason_logged(const char *reason)
 		return reason;
 
 	relmq__reason_kind kind = relmq__reason_kind_of(reason);
+	const char *command = begins(reason, HAS_NO_ID) ? "relmq parked list" : "relmq trace";
 	(void) relmq__fit_text(
-	    logged, sizeof(logged), "%s%ssee relmq trace", kind.text, kind.text[0] != '\0' ? "; " : "");
+	    logged, sizeof(logged), "%s%ssee %s", kind.text, kind.text[0] != '\0' ? "; " : "", command);
 	return logged;
 }

@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/fit.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/minmax.h"
@@ -50,10 +51,16 @@ static void end_child(program *p, const char *then)
 		(void) snprintf(protocol->fault, sizeof(protocol->fault), "%s",
 		    strcmp(how, RELMQ__CHILD_WAS_ENDED) == 0 ? "closed its output" : how);
 
-	int shown = (int) strcspn(protocol->fault, ":"); /* what the program wrote follows, and may quote a payload */
+	char cause[RELMQ_REASON_SIZE];
+	int own = (int) strcspn(protocol->fault, ":"); /* what the program wrote follows */
 	int kind = (int) relmq__hash(protocol->fault, strlen(protocol->fault));
-	relmq__calls_pause(protocol->calls, kind, "queue %s: the handler %.*s%s", protocol->calls->queue->queue, shown,
+	(void) relmq__fit_text(cause, sizeof(cause), "queue %s: the handler %.*s%s", protocol->calls->queue->queue, own,
 	    protocol->fault, then);
+
+	if (protocol->fault[own] == '\0')
+		relmq__calls_pause(protocol->calls, kind, "%s", cause);
+	else
+		relmq__calls_pause_quoting(protocol->calls, kind, cause, protocol->fault + own + strlen(": "));
 }
 
 /* Ends the open calls of a failed child. If it had read one unanswered message, or a part of it, that message may be

@@ -61,7 +61,7 @@ class JsonLog(Relayed):
         self.send("second", None, "http", PAYLOAD)
         self.send('m"nowhere', PARENT, "nowhere", PAYLOAD)  # last, since later rows of its key wait
         said = {"sql": "statement 1: error 1062; see", "exec": "attempt 1: see relmq trace", "http": "HTTP 422; see",
-                "babble": "wrote what is no answer; see", "proxy": "HTTP 407; see", "nowhere": "failed (attempt 1)"}
+                "babble": "is no answer; see relmq trace", "proxy": "HTTP 407; see", "nowhere": "failed (attempt 1)"}
         self.until(lambda: [text for text in (*said.values(), "message second", "opened parked", "opened queue-paused")
                             if text not in process.log()], [])
         process.send_signal(signal.SIGHUP)
@@ -99,6 +99,7 @@ class TextLog(Relayed):
         handlers = {"sql": {"kind": "sql", "statements": ["INSERT INTO cards VALUES (:payload.card)"]},
                     "exec": {"kind": "exec", "command": ["sh", "-c", REJECTS]},
                     "babble": {"kind": "exec", "command": ["sh", "-c", BABBLES]},
+                    "greets": {"kind": "exec", "command": ["sh", "-c", "echo PLANTED at the start"]},
                     "rejects": {"kind": "http", "url": f"{url}/422"},
                     "refuses": {"kind": "http", "url": f"{url}/401"}}
         queues = [{"queue": name, "key_from": "payload.card", "tiers": ["1h"], "on_park": "hold_key",
@@ -120,6 +121,7 @@ class TextLog(Relayed):
                 "parked:exec", "rows-abandoned")
         self.until(lambda: [text for text in told if text not in chat.read_text()], [])
         self.assertIn("has the details", chat.read_text())
+        self.until(lambda: "PLANTED at the start" in self.call("relmq", "status"))
         status = self.call("relmq", "status", "--problems", status=1)
         self.stop(process)
 

@@ -79,6 +79,13 @@ class Time(Checks):
             self.reconcile("--due", status=status)
             self.assertEqual(len(self.runs("id")), runs, time)
 
+    def test_a_scheduled_run_prints_no_key(self):
+        self.check([["anna@example.com"]], [], every="1h")
+        said = self.reconcile("--due", status=1)
+        self.assertIn("1 missing", said)
+        self.assertNotIn("anna", said)
+        self.assertIn("anna", self.reconcile(status=1))
+
     def test_an_hourly_check_is_due_in_the_repeated_hour(self):
         self.check([], [], every="1h", time_zone="Europe/Berlin")
         for offset in "+02:00", "+01:00":

@@ -91,7 +91,9 @@ class Repairs(Pasting):
 
         self.until(lambda: all(text in said("status") for text in ("waits for message", "knows no queue")))
         for text in (said("status"), said("trace", "--key", planted), said("waiting", "retry", "second", "--yes"),
-                     said("parked", "replay", planted), self.get("/").text, self.get("/trace?id=second").text):
+                     said("parked", "replay", planted), said("try", "orders", "--parked", planted),
+                     said("queue", "pause", planted), said("parked", "list", f"--queue={planted}"),
+                     self.get("/").text, self.get("/trace?id=second").text):
             self.assertIn("relmq uninstall --yes", text)
             self.assertNotRegex(text, "relmq uninstall --yes --config|<code>relmq uninstall")
 
