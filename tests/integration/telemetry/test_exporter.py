@@ -64,14 +64,14 @@ class Exporter(Watched):
         self.assertRegex(relay.log(), "(?s)sending that instead.*TIMEOUT must be milliseconds.*entry 2 is.*entry 3 is")
         self.assertNotIn("s3cret", relay.log())
 
-    def test_a_child_inherits_the_headers_and_the_shown_configuration_lacks_them(self):
+    def test_neither_a_child_nor_the_shown_configuration_has_the_headers(self):
         config, told = self.declare({"queue": "child", "handler": TELL}), self.folder / "environment"
         self.daemon(config, "relmq-publisher")
         consumer = self.daemon(config, "relmq-consumer", **{HEADERS: "key=s3cret"})
         self.send(self.saga, {}, "child")
         self.until(told.exists)
         self.stop(consumer)
-        self.assertEqual(("s3cret" in told.read_text(), self.collector.url in told.read_text()), (True, True))
+        self.assertEqual(("s3cret" in told.read_text(), self.collector.url in told.read_text()), (False, True))
         shown = self.daemon(config, "relmq-consumer", "--show-config", **{HEADERS: "key=s3cret"})
         self.assertEqual((shown.wait(), "s3cret" in shown.log()), (0, False))
 
