@@ -558,7 +558,8 @@ bool relmq__http_answer_distrust(const relmq__http_answer *a, relmq_delivery *d)
 	relmq__delivery_answer(d, RELMQ_RETRY);
 	relmq_delivery_reason(d,
 	    "HTTP %d without the verdict \"%s\" and this message's inbox_id: look for a broken deploy, a wrong url, a "
-	    "proxy's own answer or an outdated wrapper; the body is%s%s",
+	    "proxy's own answer or an outdated wrapper; for a service without a wrapper, remove the key verdict; "
+	    "the body is%s%s",
 	    a->status, verdict, text[0] != '\0' ? ": " : " empty", text);
 	return true;
 }

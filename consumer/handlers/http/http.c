@@ -156,7 +156,7 @@ static relmq__call_end classify_end(const http_worker *w, const relmq__http_requ
 		obey_retry_after(w, r);
 		return RELMQ__CALL_FAILED;
 	}
-	if (status == UNAUTHORIZED && needs_verdict && relmq__http_answer_has_verdict(&r->answer, r->delivery, "retry"))
+	if (status == UNAUTHORIZED && relmq__http_answer_has_verdict(&r->answer, r->delivery, "retry"))
 		return RELMQ__CALL_DENIED; /* the handler refuses the token, before it looks at the message */
 	if (status == UNAUTHORIZED || status == FORBIDDEN)
 		return status == FORBIDDEN ? RELMQ__CALL_FORBIDDEN : RELMQ__CALL_UNAUTHORIZED;

@@ -37,7 +37,7 @@ class Verdict(Peers):
         for status, body, outcome in [
                 (200, done, "X-Relmq-Verdict: required.*outcome: done"),
                 (200, f"Deprecated: a warning of PHP {{ {done}", "outcome: done"),
-                (204, "", 'outcome: retry.*HTTP 204 without the verdict "done" .* the body is empty'),
+                (204, "", 'outcome: retry.*HTTP 204 without the verdict "done" .*remove the key verdict.* is empty'),
                 (200, PARSE_ERROR, "outcome: retry.*HTTP 200 without .*broken deploy.*syntax error"),
                 (200, '{"verdict": "done"}', "outcome: retry.*without"),
                 (200, '{"verdict": "done", "inbox_id": "another"}', "outcome: retry.*without"),
@@ -83,6 +83,10 @@ class Verdict(Peers):
         self.write(1)
         self.until(lambda: "HTTP 401: wrong token" in self.pause())
         self.all_are_done()
+
+    def test_nor_does_it_cost_anything_without_the_key_verdict(self):
+        del self.handler["verdict"], self.handler["headers_file"]
+        self.test_a_token_that_the_handler_refuses_costs_even_a_lone_message_nothing()
 
     def test_the_one_message_that_never_gets_a_verdict_is_parked(self):
         working = self.answer
