@@ -4,6 +4,7 @@ import json
 import re
 import shutil
 import signal
+import subprocess
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -12,7 +13,7 @@ from urllib.parse import quote
 
 from examples.languages.run import tour
 from examples.languages.shops import COMMANDS, HERE, Shop
-from examples.stage import BUILD, INSTALL, INSTALLED, ROOT, STACK, open_stage, output_of
+from examples.stage import BUILD, INSTALL, INSTALLED, PATIENCE_S, ROOT, STACK, open_stage, output_of
 from tests.languages.database_proxy import DatabaseProxy
 from tests.languages.proxy import Proxy
 from tests.languages.tutorial import Tutorial
@@ -302,6 +303,11 @@ class Language:
         self.assert_done(self.answer(item, body))
         self.assertEqual(self.effects(item), [[1]])
 
+    def test_a_byte_order_mark_and_a_large_float_are_read(self):
+        item = self.product("unusual")
+        self.assert_done(self.answer(item, b'\xef\xbb\xbf{"item": "unusual", "cents": 1, "atoms": 6.02e23}'))
+        self.assertEqual(self.effects(item), [[1]])
+
     def test_bad_data_is_rejected_and_parked_with_its_reason(self):
         cases = {
             "text": (b"not\nJSON", "cannot decode the body"),
@@ -525,6 +531,14 @@ class Spring(Language, Staged):
                 self.assertRegex(self.answer(case, case.encode(), path="/sends").text, refusal or "^sent$")
                 self.assertEqual(self.sent(case), [] if refusal else [1])
 
+    def check_a_listener_that_could_send_after_the_commit_stops_the_start(self):
+        folder = "build/careless/spring"
+        command = [word.format(source=ROOT / folder, built=INSTALLED / folder) for word in COMMANDS["spring"]]
+        start = subprocess.run(command, env=self.stage.env | {"LATE_LISTENERS": "on", "PORT": "0"},
+                               capture_output=True, text=True, timeout=PATIENCE_S)
+        self.assertEqual(start.returncode, 1)
+        self.assertIn("transaction: [Late.afterRollback(), Late.inNewTransaction()]: use @EventListener", start.stdout)
+
     def check_null_leaves_an_option_out(self):
         self.assert_done(self.answer("null options", type="sends with null options"))
         self.assertEqual(self.sent("null options"), [1])
@@ -546,6 +560,20 @@ class Sqlalchemy(Language, InPython, Staged):
 
     def check_a_commit_of_the_function_commits_nothing(self):
         self.assert_mistake_fails("commits and throws", 500, "OSError")
+        self.assert_mistake_fails("commits the connection and throws", 500, "must not commit")
+
+    def check_a_rollback_before_the_first_statement_is_no_success(self):
+        for call in "rollback", "invalidate", "transaction.rollback", "transaction.close":
+            self.assert_fails(self.answer(call, type=call, path="/early"), 500, "has rolled back")
+            self.assert_nothing_left(call)
+        self.assert_done(self.answer("commit", type="commit", path="/early"))
+        self.assertEqual(self.shop.prices("price_history", "commit"), [1])
+
+    def check_send_after_a_commit_needs_a_new_change(self):
+        self.assertIn("comes after the commit", self.answer("reads", b"reads", path="/after-commit").text)
+        for case in "changes", "executes", "locks", "begins":
+            self.assertEqual(self.answer(case, case.encode(), path="/after-commit").text, "sent")
+            self.assertEqual(self.sent(case), [True])
 
     def check_a_close_of_the_session_discards_nothing(self):
         for mistake in "closes the session", "resets the session":
@@ -590,9 +618,14 @@ class Knex(Language, TurnsAutocommitOff, Staged):
     def check_a_commit_of_the_function_commits_nothing(self):
         self.assert_mistake_fails("commits and throws", 500, "must not commit")
 
-    def check_the_queries_of_a_returned_list_run(self):
-        self.assert_done(self.answer("list", type="returns queries"))
-        self.assertEqual(self.shop.prices("price_history", "list"), [1, 2, 3])
+    def check_returned_queries_run(self):
+        for result, prices in ("queries", [1, 2, 3]), ("a query", [1, 2]), ("rows", [1]):
+            self.assert_done(self.answer(result, type=f"returns {result}"))
+            self.assertEqual(self.shop.prices("price_history", result), prices)
+
+    def check_a_returned_failure_or_unfinished_work_is_no_success(self):
+        for result in "nested queries", "an object of queries", "a generator", "false", "an error":
+            self.assert_mistake_fails(f"returns {result}", 500, "the function returned")
 
     def check_a_body_that_a_middleware_has_read_is_no_bad_data(self):
         self.assert_fails(self.answer("parsed", path="/parsed"), 500, "before express.json")
@@ -658,6 +691,9 @@ class Php(Language, TurnsAutocommitOff, Staged):
 
     def check_earlier_output_in_a_buffer_is_dropped(self):
         self.assert_done(self.answer("buffered", path="/buffered"))
+
+    def check_later_output_is_dropped(self):
+        self.assert_done(self.answer("noisy", path="/noisy"))
 
 
 if __name__ == "__main__":

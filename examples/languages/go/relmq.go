@@ -134,6 +134,7 @@ func answerRelmq(w http.ResponseWriter, r *http.Request, err error) {
 
 // decodeBody gives an `any` a json.Number, because a float64 would round a large id.
 func decodeBody(payload []byte, body any) error {
+	payload = bytes.TrimPrefix(payload, []byte("\uFEFF")) // a byte order mark
 	if err := json.Unmarshal(payload, new(json.RawMessage)); err != nil {
 		return err // a Decoder would ignore what follows the first value
 	}

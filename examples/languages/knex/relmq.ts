@@ -3,6 +3,7 @@
 import { hash, timingSafeEqual } from "node:crypto";
 import { unescape } from "node:querystring";
 import { buffer } from "node:stream/consumers";
+import { types } from "node:util";
 import type { Request, RequestHandler } from "express";
 import type { Knex } from "knex";
 
@@ -114,8 +115,21 @@ async function call(work: Work, trx: Knex.Transaction, message: Message): Promis
   const { commit } = trx;
   trx.commit = () => { throw new Error("the function must not commit: remove its trx.commit()"); };
   const result = await work(trx, message);
-  await Promise.all([result].flat()); // the queries of a returned items.map() run only when they are awaited
+  const results = await Promise.all([result].flat()); // the queries of a returned items.map() run only when awaited
+  if (result === false || isUnfinished(results)) {
+    throw new TypeError("the function returned false, an error, a generator or queries: await the work, or throw");
+  }
   trx.commit = commit;
+}
+
+/** Whether the value holds an error, or work that has not run. The result of a query holds neither. */
+function isUnfinished(value: any, seen = new Set<unknown>()): boolean {
+  if (!value || seen.has(value)) return false;
+  if (value instanceof Error || types.isGeneratorObject(value) || typeof value.then === "function") return true;
+
+  seen.add(value);
+  const hasMembers = Array.isArray(value) || value.constructor === Object;
+  return hasMembers && Object.values(value).some((member) => isUnfinished(member, seen));
 }
 
 /** Turns autocommit off, because after a deadlock each statement would otherwise commit by itself. */
@@ -147,8 +161,9 @@ function decode(req: Request, payload: Buffer): Message {
 }
 
 /** JSON.parse() rounds an integer above 2^53, so a 64-bit id would name another row. */
-function refuseRounding(name: string, value: unknown): unknown {
-  if (Number.isInteger(value) && !Number.isSafeInteger(value)) {
+function refuseRounding(name: string, value: unknown, context?: { source?: string }): unknown {
+  const isFloat = /[.e]/i.test(context?.source ?? ""); // such as 6.02e23
+  if (Number.isInteger(value) && !Number.isSafeInteger(value) && !isFloat) {
     throw new RangeError(`the number in "${name}" is too large for JavaScript: send it as a string`);
   }
   return value;

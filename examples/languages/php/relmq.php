@@ -83,6 +83,7 @@ function handle(callable $connect, callable $work, #[\SensitiveParameter] ?strin
     echo json_encode(['verdict' => [200 => 'done', 422 => 'reject'][$status] ?? 'retry',
                       'inbox_id' => $_SERVER['HTTP_X_RELMQ_INBOX_ID'] ?? '', 'reason' => $reason],
                      JSON_INVALID_UTF8_SUBSTITUTE);
+    ob_start(fn (): string => '', 1); // discards all later output, such as a destructor's warning
 }
 
 /** After any output, PHP has sent the status 200 already. The verdict in the body then keeps a failure a failure. */
@@ -175,6 +176,7 @@ function inGuardedTransaction(PDO $db, callable $work): void
 function decode(string $payload): Message
 {
     $header = fn (string $name): string => rawurldecode($_SERVER["HTTP_X_RELMQ_$name"] ?? '');
+    $payload = str_starts_with($payload, "\u{FEFF}") ? substr($payload, 3) : $payload; // a byte order mark
     try {
         $body = json_decode($payload, true, flags: JSON_THROW_ON_ERROR | JSON_BIGINT_AS_STRING);
     } catch (JsonException $error) {

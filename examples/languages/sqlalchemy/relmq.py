@@ -11,11 +11,12 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 from urllib.parse import unquote
+from weakref import WeakSet
 
 from flask import Response, request
-from sqlalchemy import Connection, Engine, column, insert, table, text
+from sqlalchemy import Connection, Engine, column, event, insert, table, text
 from sqlalchemy.exc import DBAPIError, IntegrityError, SQLAlchemyError, StatementError
-from sqlalchemy.orm import Session, scoped_session
+from sqlalchemy.orm import Session, SessionTransactionOrigin, scoped_session
 
 DUPLICATE_KEY = 1062
 # A value is NULL, out of range, malformed or too long, or fails a CHECK.
@@ -53,6 +54,21 @@ class _HandlerSession(Session):
 
 Work = Callable[[Session, Message], None]
 
+_committed: WeakSet[Session] = WeakSet()  # the sessions that have committed a transaction
+_writers: WeakSet[Connection] = WeakSet()  # the connections that have written or locked; each transaction has a new one
+
+
+@event.listens_for(Session, "after_commit")
+def _note_commit(session: Session) -> None:
+    if not session.in_nested_transaction():
+        _committed.add(session)
+
+
+@event.listens_for(Engine, "before_cursor_execute")
+def _note_write(connection: Connection, cursor: object, statement: str, *_: object) -> None:
+    if not re.match(r"(?is)\s*SELECT\b(?!.*\bFOR\s+UPDATE\b)", statement):
+        _writers.add(connection)
+
 
 def send(session: Session, queue: str, key: str, body: object, *, type: str = "", exchange: str = "",
          id: str = "") -> None:
@@ -61,16 +77,21 @@ def send(session: Session, queue: str, key: str, body: object, *, type: str = ""
     With an exchange, `queue` is the routing key."""
     if isinstance(session, scoped_session):
         session = session()
-    if not session.in_transaction():
+    transaction = session.get_transaction()
+    if not transaction:
         raise RuntimeError("send() needs a transaction: call it inside session.begin()")
     _refuse_autocommit(session.connection())
+    session.flush()  # the session's delayed UPDATEs must take their locks before the message gets its place
+
+    # After a commit, reading an attribute such as order.id begins a new transaction, which lacks the change.
+    is_implicit = transaction.origin is SessionTransactionOrigin.AUTOBEGIN
+    if is_implicit and session in _committed and session.connection() not in _writers:
+        raise RuntimeError("send() comes after the commit of your change: call it before, and get new ids by flush()")
 
     row = {"exchange": exchange, "routing_key": queue, "business_key": key, "type": type,
            "content_type": "application/json", "payload": json.dumps(body, allow_nan=False).encode()}
     if id:
         row["msg_id"] = id
-
-    session.flush()  # the session's delayed UPDATEs must take their locks before the message gets its place
     session.connection().execute(insert(table("message_outbox", *map(column, row))), row)
 
 
@@ -148,12 +169,22 @@ def _run_claimed(connection: Connection, work: Work, message: Message) -> None:
     connection.execute(text("SAVEPOINT relmq_claim"))
     # This session's commit only flushes, so `work` cannot commit the claim with half of the effect.
     session = _HandlerSession(connection, join_transaction_mode="rollback_only")
+    event.listen(connection, "commit", _refuse_commit)
     try:
         with session.begin():
             _call(work, session, message)
     finally:
+        event.remove(connection, "commit", _refuse_commit)
         Session.close(session)
+
+    if session not in _committed:
+        raise RuntimeError("the function has rolled back its session: raise an exception instead")
     connection.execute(text("RELEASE SAVEPOINT relmq_claim"))
+
+
+def _refuse_commit(connection: Connection) -> None:
+    connection.invalidate()  # SQLAlchemy sends no ROLLBACK after a failed commit
+    raise RuntimeError("the function must not commit: remove the commit() of its connection")
 
 
 def _refuse_autocommit(connection: Connection) -> None:

@@ -5,6 +5,7 @@ import jakarta.servlet.http.HttpServletRequest;
 import java.io.IOException;
 import java.util.concurrent.atomic.AtomicReference;
 import javax.sql.DataSource;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
 import org.springframework.context.ApplicationEventPublisher;
 import org.springframework.context.event.EventListener;
 import org.springframework.dao.DataAccessException;
@@ -28,6 +29,28 @@ record Prices(Relmq relmq, JdbcClient jdbc, EntityManager entities, TransactionT
         }
     }
 
+    /** With LATE_LISTENERS=on, the application must not start. */
+    @Component
+    @ConditionalOnProperty("late.listeners")
+    static class Late {
+        Late(Prices reachesRelmq) {}
+
+        @TransactionalEventListener
+        @Transactional(propagation = Propagation.REQUIRES_NEW)
+        public void inNewTransaction(Ordered event) {}
+
+        @TransactionalEventListener(phase = TransactionPhase.AFTER_ROLLBACK)
+        public void afterRollback(Ordered event) {}
+    }
+
+    @TransactionalEventListener
+    @Relmq.SendsNothing
+    public void harmless(Ordered event) {}
+
+    @TransactionalEventListener(phase = TransactionPhase.BEFORE_COMMIT)
+    public void inTime(Ordered event) {}
+
+    /** The start cannot see these, because they reach Relmq only through the event. */
     @Component
     static class Listeners {
         @EventListener

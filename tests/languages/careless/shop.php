@@ -48,4 +48,8 @@ if ($_SERVER['REQUEST_URI'] === '/outside') {
         echo 'a notice';
     }
     Relmq\handle(connect(...), onMessage(...));
+    if ($_SERVER['REQUEST_URI'] === '/noisy') {
+        echo 'a footer';
+        $noisy = new class { public function __destruct() { echo "a warning: $undefined"; } };
+    }
 }

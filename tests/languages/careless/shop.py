@@ -33,6 +33,39 @@ def scoped():
     return "", 204
 
 
+@app.post("/after-commit")
+def after_commit():
+    case = request.get_data(as_text=True)
+    with Session(engine) as session:
+        session.add(order := PriceHistory(item=case, cents=1))
+        session.commit()
+        match case:
+            case "changes":
+                order.cents = 2
+            case "executes":
+                session.connection().exec_driver_sql("UPDATE products SET cents = 1 WHERE item = 'none'")
+            case "locks":
+                session.refresh(order, with_for_update=True)
+            case "begins":
+                session.begin()
+
+        try:
+            send(session, "route", case, order.id > 0)
+        except RuntimeError as refusal:
+            return str(refusal)
+        session.commit()
+    return "sent"
+
+
+@app.post("/early")
+@handler(engine)
+def before_the_first_statement(session, message):
+    session.add(PriceHistory(item=message.key, cents=1))
+    transaction = session.get_transaction()
+    {"rollback": session.rollback, "invalidate": session.invalidate, "transaction.rollback": transaction.rollback,
+     "transaction.close": transaction.close, "commit": session.commit}[message.type]()
+
+
 @app.post("/async")
 @handler(engine)
 async def on_message_later(session, message):
@@ -70,6 +103,9 @@ def on_message(session, message):
             session.reset()
         case "commits and throws":
             session.commit()
+            raise OSError(message.body)
+        case "commits the connection and throws":
+            session.connection().commit()
             raise OSError(message.body)
         case "sends 100% +":
             send(session, "route", message.key, message.body, type=message.type, exchange="events", id=message.id)

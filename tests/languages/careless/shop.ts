@@ -23,6 +23,15 @@ const onMessage = handler(db, async (trx, { id, type, key, body }) => {
   if (type === "sends 100% +") await send(trx, "route", key, body, { type, exchange: "events", id });
   if (type === "commits and throws") throw await trx.commit();
   if (type === "returns queries") return [2, 3].map((cents) => trx("price_history").insert({ item: key, cents }));
+
+  const query = () => trx("price_history").insert({ item: key, cents: 2 });
+  if (type === "returns a query") return query();
+  if (type === "returns rows") return trx.raw("SELECT item, NOW(), CAST(item AS BINARY) FROM price_history");
+  if (type === "returns nested queries") return [[query()]];
+  if (type === "returns an object of queries") return { first: query() };
+  if (type === "returns a generator") return (async function* () { await query(); })();
+  if (type === "returns false") return false;
+  if (type === "returns an error") return new Error("the bank is down");
 });
 
 express()

@@ -3,24 +3,32 @@
 package shop;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.springframework.core.annotation.AnnotatedElementUtils.findMergedAnnotation;
 import static org.springframework.transaction.TransactionDefinition.PROPAGATION_MANDATORY;
 import static org.springframework.transaction.TransactionDefinition.PROPAGATION_REQUIRES_NEW;
 import static org.springframework.util.StringUtils.hasLength;
 
 import jakarta.servlet.http.HttpServletRequest;
+import java.lang.annotation.*;
+import java.lang.reflect.Method;
 import java.security.MessageDigest;
 import java.sql.SQLException;
 import java.util.*;
 import javax.sql.DataSource;
 import org.slf4j.LoggerFactory;
+import org.springframework.aop.framework.autoproxy.AutoProxyUtils;
 import org.springframework.beans.BeanWrapperImpl;
+import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.beans.factory.annotation.Value;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.dao.DuplicateKeyException;
 import org.springframework.http.*;
 import org.springframework.jdbc.core.simple.JdbcClient;
 import org.springframework.stereotype.Component;
 import org.springframework.transaction.*;
+import org.springframework.transaction.event.*;
 import org.springframework.transaction.support.*;
+import org.springframework.util.ReflectionUtils;
 import org.springframework.util.StringUtils;
 import tools.jackson.core.JacksonException;
 import tools.jackson.databind.DeserializationFeature;
@@ -29,7 +37,7 @@ import tools.jackson.databind.exc.InvalidDefinitionException;
 
 /** Works in the transactions of the primary transaction manager, whose database must have relmq's tables. */
 @Component
-public class Relmq {
+public class Relmq implements SmartInitializingSingleton {
     // A value is NULL, out of range, malformed or too long, or fails a CHECK.
     private static final Set<Integer> BAD_DATA = Set.of(1048, 1264, 1265, 1292, 1366, 1406, 3140, 3819, 4025);
     // The server is full or at a limit, is read-only or not ready, or has ended the session.
@@ -52,6 +60,11 @@ public class Relmq {
         void run(Message<T> message) throws Exception;
     }
 
+    /** Marks a listener that runs after the transaction, and that never calls send(), not even through other beans. */
+    @Retention(RetentionPolicy.RUNTIME)
+    @Target(ElementType.METHOD)
+    public @interface SendsNothing {}
+
     /** The data is bad. The answer is 422, and relmq parks the message with this reason. */
     @SuppressWarnings("serial")
     public static class Reject extends RuntimeException {
@@ -73,9 +86,11 @@ public class Relmq {
     private final JdbcClient jdbc;
     private final ObjectMapper json;
     private final PlatformTransactionManager transactions;
+    private final ConfigurableListableBeanFactory beans;
     private final byte[] token;
 
-    Relmq(ObjectMapper json, PlatformTransactionManager transactions, @Value("${relmq.token:}") String token) {
+    Relmq(ObjectMapper json, PlatformTransactionManager transactions, ConfigurableListableBeanFactory beans,
+          @Value("${relmq.token:}") String token) {
         // An injected JdbcClient may have another DataSource, and would then write outside the transaction.
         var manager = new BeanWrapperImpl(transactions);
         if (!manager.isReadableProperty("dataSource") || manager.getPropertyValue("dataSource") == null) {
@@ -85,7 +100,35 @@ public class Relmq {
         this.jdbc = JdbcClient.create((DataSource) manager.getPropertyValue("dataSource"));
         this.json = json;
         this.transactions = transactions;
+        this.beans = beans;
         this.token = token.strip().getBytes(UTF_8);
+    }
+
+    /** Stops the start if a listener could send after the commit, when Spring would only log the refusal of send(). */
+    @Override
+    public void afterSingletonsInstantiated() {
+        var senders = new ArrayList<>(List.of(beans.getBeanNamesForType(Relmq.class)));
+        var listeners = new TreeSet<String>();
+        for (int i = 0; i < senders.size(); i++) {
+            Arrays.stream(beans.getDependentBeans(senders.get(i)))
+                .filter(name -> beans.containsBean(name) && !senders.contains(name)).forEach(senders::add);
+            Class<?> type = AutoProxyUtils.determineTargetClass(beans, senders.get(i));
+            if (type == null) continue;
+            for (Method method : ReflectionUtils.getUniqueDeclaredMethods(type, Relmq::maySendLate)) {
+                listeners.add(method.getDeclaringClass().getSimpleName() + "." + method.getName() + "()");
+            }
+        }
+
+        if (!listeners.isEmpty()) {
+            throw new IllegalStateException("these listeners can reach send() after the end of the transaction: "
+                + listeners + ": use @EventListener, or mark one that never sends with @Relmq.SendsNothing");
+        }
+    }
+
+    private static boolean maySendLate(Method method) {
+        var listener = findMergedAnnotation(method, TransactionalEventListener.class);
+        return listener != null && listener.phase() != TransactionPhase.BEFORE_COMMIT
+            && findMergedAnnotation(method, SendsNothing.class) == null;
     }
 
     /** Writes a message, which relmq sends if the transaction commits. To keep a key's order, lock its row first. */
@@ -95,8 +138,8 @@ public class Relmq {
 
     public void send(String queue, String key, Object body, SendOptions options) {
         if (isAfterTransaction()) {
-            throw new IllegalTransactionStateException("send() comes after the end of the transaction:"
-                + " use @EventListener, or give @TransactionalEventListener the phase BEFORE_COMMIT");
+            throw new IllegalTransactionStateException(
+                "send() comes after the end of the transaction: call it before the commit, as from an @EventListener");
         }
 
         var current = new TransactionTemplate(transactions, new DefaultTransactionDefinition(PROPAGATION_MANDATORY));
