@@ -112,7 +112,7 @@ class Relay(Case):
         self.write("a")
         self.proxy.at(DELETE, DEADLOCK, times=1000)
         relay = self.relay(shutdown_timeout="1s")
-        self.until_logged(relay, "error 1105")
+        self.until_logged(relay, "error 1213")
         relay.terminate()
         self.ends(relay, 1)
         self.assertEqual(self.sql("SELECT msg_id FROM message_outbox"), "a")

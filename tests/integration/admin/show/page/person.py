@@ -179,8 +179,9 @@ class Person:
     def confirm(self, title, **fields):
         self.begin(title, **fields)
         state, count = self.outcome()
-        assert state == ("done" if re.match(r"Drop|Park|Skip.* row", title) else "sent") or "1 ended" in self.texts(
-            "#state")[0], self.texts("main")  # no relay or consumer runs
+        has_arrived = re.search("1 ended|1 took effect, 0 failed", self.texts("#state")[0])  # if a consumer runs
+        expected = "done" if re.match(r"Drop|Park|Skip.* row", title) else "sent"
+        assert state == expected or has_arrived, self.texts("main")
         return count
 
 
