@@ -77,14 +77,17 @@ void relmq__log_escape(const char *in, char *out, size_t size)
 	out[n] = '\0';
 }
 
-void relmq__log_whole(relmq_log_level level, const char *subject, const char *text)
+static void pass_to_sink(relmq_log_level level, const char *subject, const char *text)
 {
 	char line[LINE_MAX_BYTES];
-	if (!relmq__log_on(level))
-		return;
-
 	relmq__log_escape(text, line, sizeof(line));
 	sink.fn(level, subject, line, sink.arg);
+}
+
+void relmq__log_whole(relmq_log_level level, const char *subject, const char *text)
+{
+	if (relmq__log_on(level))
+		pass_to_sink(level, subject, text);
 }
 
 void relmq__log_write(relmq_log_level level, const char *subject, const char *fmt, ...)
@@ -97,7 +100,7 @@ void relmq__log_write(relmq_log_level level, const char *subject, const char *fm
 
 	if (relmq__db_error_cut_values(raw))
 		(void) relmq__fit_text(raw, sizeof(raw), "%s (its text is left out, since it may quote a value)", raw);
-	relmq__log_whole(level, subject, raw);
+	pass_to_sink(level, subject, raw);
 }
 
 void relmq__log_stderr(relmq_log_level level, const char *subject, const char *text, void *arg)

@@ -64,6 +64,7 @@ static const char *const kinds[] = {
 	"no statements for type",
 	HAS_NO_ID,
 	"the message has no key",
+	"the message cannot be sent to its partition",
 	"the message has no value for once_per",
 	"the handler gave no answer within # ms",
 	"the handler gave no answer",

@@ -13,6 +13,14 @@ CLAIM = blocks("docs/guides/IDEMPOTENCY.md", "A service's own claim")[0].replace
 EMIT = {"emit": [{"routing_key": "mails", "body": "done"}]}
 
 
+def claims(session, inbox, inbox_id):
+    try:
+        session.cursor().execute(CLAIM, (inbox, inbox_id))
+    except pymysql.IntegrityError:  # a duplicate key: the effect has been committed
+        return False
+    return True
+
+
 def serve(database, inbox, inbox_id, msg_id, step, body):
     """Returns the verdict. Each call leaves a row in `calls`, also if it fails."""
     database.sql("INSERT INTO calls (msg_id, inbox_id) VALUES (%s, %s)", msg_id, inbox_id)
@@ -20,7 +28,7 @@ def serve(database, inbox, inbox_id, msg_id, step, body):
         return "reject"
     with database.session(autocommit=False) as session:
         try:
-            if session.cursor().execute(CLAIM, (inbox, inbox_id)) == 1:
+            if claims(session, inbox, inbox_id):
                 session.sql("INSERT INTO effects (order_id, step, msg_id, gate) VALUES (%s, %s, %s, %s)",
                             body["order"], step, msg_id, body["gate"])
             session.commit()

@@ -4,7 +4,7 @@
 
 #include "support/handlers/testexec.h"
 
-#define REUSED "conflict with message a, which had the same id and another payload"
+#define REUSED "conflict; see relmq trace"
 
 static env e;
 static proc consumer;
