@@ -23,7 +23,7 @@ list(APPEND relmq_links ${relmq_counters}) # for RELMQ_COVERAGE; a program witho
 
 # Each part lists its own files.
 foreach(part common/base common/json common/settings common/sql common/db common/mq common/spans common/schema
-    common/outbox common/records common/child common/program publisher dlx consumer/handlers consumer)
+    common/needs common/outbox common/records common/child common/program publisher dlx consumer/handlers consumer)
   include(${part}/sources.cmake)
 endforeach()
 

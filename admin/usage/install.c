@@ -28,12 +28,15 @@ const relmq__option relmq__usage_setup_options[] = {
 	{ "--share-queues", .help = "let any database consume the queues" },
 	{ "--share-name", .help = "for a rename: let a new queue have the `name` of another queue" },
 	{ "--print", "WHAT",
-	    .help =
-	        "change nothing; sql: print the statements that the database lacks; definitions: print policies and "
-	        "queues for RabbitMQ's import",
-	    .offer = RELMQ__OFFER_CHOICE, .choices = "sql definitions", .takes = RELMQ__TAKES_CHOICE },
-	{ "--from-nothing", .help = "with --print sql: for an empty database; asks no server" },
-	{ "--rabbitmq", "VERSION", .help = "with --print definitions: for a new broker, such as 4.1; asks no server" },
+	    .help = "change nothing, and print what somebody else must run: sql: the tables; grants: the database's "
+	            "accounts; broker: the broker's accounts and policies; definitions: policies and queues for "
+	            "RabbitMQ's import",
+	    .offer = RELMQ__OFFER_CHOICE, .choices = "sql definitions grants broker", .takes = RELMQ__TAKES_CHOICE },
+	{ "--from-nothing", .help = "with --print sql: for an empty database, whatever the server has" },
+	{ "--each-program", .help = "with --print grants or broker: an account for each program, not the file's one" },
+	{ "--service", "NAME", .help = "with --print grants or broker: the service's name; default: mysql.database" },
+	{ "--rabbitmq", "VERSION",
+	    .help = "with --print broker or definitions: the broker's version, such as 4.1; asks no server" },
 	{ "--nodes", "N", .help = "the broker's number of nodes; default: ask the broker", .takes = RELMQ__TAKES_NUMBER,
 	    .min = 1, .max = 99 },
 	{ 0 },

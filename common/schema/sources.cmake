@@ -6,6 +6,5 @@ list(APPEND relmq_library_sources
     common/schema/fix.c
     common/schema/migrate.c
     common/schema/migrate_lock.c
-    common/schema/needs.c
     common/schema/schema.c
     common/schema/statement.c)

@@ -11,7 +11,7 @@
 #include "base/outage.h"
 #include "consumer/report/reporter.h"
 #include "consumer/threads/mailboxes.h"
-#include "schema/needs.h"
+#include "needs/check.h"
 
 enum { RELMQ__LOCK_WAIT_S = 10 }; /* how long a worker's session waits for a locked row */
 

@@ -3,13 +3,13 @@
 #define RELMQ_PUBLISHER_STORE_STATE_H
 
 #include "base/outage.h"
+#include "needs/check.h"
 #include "publisher/context.h"
 #include "publisher/scan/schedule.h"
 #include "publisher/scan/state.h"
 #include "publisher/store/purge.h"
 #include "publisher/store/report.h"
 #include "publisher/store/settler.h"
-#include "schema/needs.h"
 
 typedef struct relmq__store {
 	relmq__relay *relay;

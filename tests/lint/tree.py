@@ -46,7 +46,7 @@ RETIRED = {
 # From the bottom up: a file includes only files of its own layer and of the layers before it. A layer is a
 # folder, or a .c file with its header.
 LAYERS = ["include", "common/base", "common/json", "common/settings", "common/http", "common/sql", "common/db",
-          "common/mq", "common/spans", "common/schema", "common/outbox",
+          "common/mq", "common/spans", "common/schema", "common/needs", "common/outbox",
           *(f"common/records/{part}" for part in ("message", "actions", "queues", "reports", "losses", "homes",
                                                   "routes", "waiting", "saga")),
           "common/child", "common/program", "publisher", "dlx",
@@ -63,7 +63,7 @@ LAYERS = ["include", "common/base", "common/json", "common/settings", "common/ht
           *(f"admin/adopt/{part}" for part in ("adopt", "session", "table", "expression", "mapping", "sent",
                                                "receivers", "questions", "record", "triggers", "renamed", "takeover",
                                                "reading", "print")),
-          "admin/adopt", "admin/install/erase", "admin/install/remove", "admin/install/setup", "admin/install/init",
+          "admin/adopt", "admin/install/erase", "admin/install/remove", "admin/install/handover", "admin/install/setup", "admin/install/init",
           "admin/install", "admin/develop/trying", "admin/develop/idle", "admin/usage", "admin", "examples", "tests"]
 # A program's parts are its own. These are the only headers of a program that another program may include.
 PROGRAMS = ("publisher/", "dlx/", "consumer/", "admin/")

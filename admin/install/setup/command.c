@@ -6,6 +6,7 @@
 #include "admin/admin.h"
 #include "admin/audit/rounds/audit.h"
 #include "admin/health/inspect/durability.h"
+#include "admin/install/handover/handover.h"
 #include "admin/install/setup/broker.h"
 #include "admin/install/setup/tables.h"
 #include "admin/shell.h"
@@ -18,7 +19,8 @@
 
 enum { RABBITMQ_OLDEST = 31000 };
 
-typedef enum mode { SET_UP = -1, PRINT_SQL, PRINT_DEFINITIONS } mode; /* the choices of --print */
+/* The choices of --print. */
+typedef enum mode { SET_UP = -1, PRINT_SQL, PRINT_DEFINITIONS, PRINT_GRANTS, PRINT_BROKER } mode;
 
 /* Parses a version such as "4.1" or "4.1.2" into a number like that of relmq__conn_version(). 0: not valid. */
 static unsigned version_of(const char *text)
@@ -40,6 +42,7 @@ static unsigned version_of(const char *text)
 static const char *misuse_in(const relmq__args *a, mode m)
 {
 	const char *version = relmq__args_text(a, "--rabbitmq");
+	bool names_accounts = relmq__args_has(a, "--each-program") || relmq__args_has(a, "--service");
 
 	if (m != SET_UP && (relmq__args_has(a, "--dry-run") || relmq__args_has(a, "--force")))
 		return "--print changes nothing, and takes neither --dry-run nor --force";
@@ -53,10 +56,12 @@ static const char *misuse_in(const relmq__args *a, mode m)
 		return "give only one of --print, --take-queues and --share-queues";
 	if (m != PRINT_SQL && relmq__args_has(a, "--from-nothing"))
 		return "--from-nothing needs --print sql";
-	if (m == PRINT_SQL && relmq__args_has(a, "--nodes"))
-		return "--print sql does not take --nodes";
-	if (m != PRINT_DEFINITIONS && version != NULL)
-		return "--rabbitmq needs --print definitions";
+	if ((m == PRINT_SQL || m == PRINT_GRANTS) && relmq__args_has(a, "--nodes"))
+		return "--print sql and --print grants do not take --nodes";
+	if (m != PRINT_GRANTS && m != PRINT_BROKER && names_accounts)
+		return "--each-program and --service need --print grants or --print broker";
+	if (m != PRINT_DEFINITIONS && m != PRINT_BROKER && version != NULL)
+		return "--rabbitmq needs --print broker or --print definitions";
 	return version != NULL && version_of(version) < RABBITMQ_OLDEST
 	    ? "--rabbitmq takes a version from 3.10 on, such as 4.1"
 	    : NULL;
@@ -326,6 +331,10 @@ int relmq__admin_setup(const relmq__settings *s, const relmq__args *a)
 
 	if (m == PRINT_SQL)
 		return print_sql(s, relmq__args_has(a, "--from-nothing"));
+	if (m == PRINT_BROKER) {
+		const char *version = relmq__args_text(a, "--rabbitmq");
+		return relmq__handover_print_broker(s, a, version != NULL ? version_of(version) : 0);
+	}
 
 	if (s->broker == RELMQ__BROKER_NONE && (m == PRINT_DEFINITIONS || relmq__args_has(a, "--nodes")))
 		return relmq__program_misuse("setup: %s needs a broker, but broker is \"none\"",

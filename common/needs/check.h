@@ -1,7 +1,7 @@
-/* schema/needs.h - the tables, columns and rights that a relay or a consumer needs. It runs with all of them or not at
+/* needs/check.h - the tables, columns and rights that a relay or a consumer needs. It runs with all of them or not at
  * all, so no other code has a second way for a missing one. docs/reference/RIGHTS.md has the same list. */
-#ifndef RELMQ_SCHEMA_NEEDS_H
-#define RELMQ_SCHEMA_NEEDS_H
+#ifndef RELMQ_NEEDS_CHECK_H
+#define RELMQ_NEEDS_CHECK_H
 
 #include <stdatomic.h>
 

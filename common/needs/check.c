@@ -1,5 +1,5 @@
-/* schema/needs.c - prepares a statement for each table and right. The server checks both, although nothing runs. */
-#include "schema/needs.h"
+/* needs/check.c - prepares a statement for each table and right. The server checks both, although nothing runs. */
+#include "needs/check.h"
 
 #include <stdio.h>
 #include <string.h>

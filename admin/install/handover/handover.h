@@ -1,0 +1,29 @@
+/* admin/install/handover/handover.h - prints what a DBA and a broker's administrator must run for a service. Nothing
+ * here asks a server or needs a password. */
+#ifndef RELMQ_ADMIN_INSTALL_HANDOVER_HANDOVER_H
+#define RELMQ_ADMIN_INSTALL_HANDOVER_HANDOVER_H
+
+#include "needs/needs.h"
+#include "program/args.h"
+
+enum { RELMQ__ACCOUNTS_MAX = 4, RELMQ__ACCOUNT_NAME_SIZE = 272 };
+
+typedef struct relmq__account {
+	char name[RELMQ__ACCOUNT_NAME_SIZE];
+	unsigned programs; /* bits of relmq__needer */
+} relmq__account;
+
+typedef struct relmq__accounts {
+	const char *service; /* --service, or else mysql.database */
+	relmq__account items[RELMQ__ACCOUNTS_MAX];
+	size_t count;
+} relmq__accounts;
+
+/** The accounts on one server. There is one, called `user` as in the file. With --each-program there is one for each
+ *  program, such as SERVICE-relay, and none for a consumer without queues. */
+relmq__accounts relmq__accounts_of(const relmq__settings *s, const relmq__args *a, const char *user);
+
+/** `relmq setup --print broker`. `version` is that of --rabbitmq, or 0. Returns the exit status. */
+int relmq__handover_print_broker(const relmq__settings *s, const relmq__args *a, unsigned version);
+
+#endif

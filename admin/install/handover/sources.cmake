@@ -1,0 +1,3 @@
+list(APPEND relmq_admin_sources
+    admin/install/handover/accounts.c
+    admin/install/handover/broker.c)

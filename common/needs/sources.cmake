@@ -1,0 +1,4 @@
+list(APPEND relmq_library_sources
+    common/needs/broker.c
+    common/needs/check.c
+    common/needs/needs.c)
