@@ -1,4 +1,6 @@
 /* admin/main.c - the program `relmq`: the table of its commands. */
+#include <string.h>
+
 #include "admin/admin.h"
 #include "admin/health/alerts/notifier.h"
 #include "admin/install/init/init.h"
@@ -10,6 +12,19 @@
 #include "dlx/commands/commands.h"
 #include "program/manual/manual.h"
 
+/* `relmq setup --print` writes for a DBA, often on a machine that has none of the service's files. */
+static relmq__secrets_need secrets_of_setup(const relmq__args *a)
+{
+	const char *what = relmq__args_text(a, "--print");
+	if (what == NULL)
+		return RELMQ__SECRETS_NEEDED;
+	if (strcmp(what, "sql") == 0)
+		return relmq__args_has(a, "--from-nothing") ? RELMQ__SECRETS_UNUSED : RELMQ__SECRETS_WANTED;
+	if (strcmp(what, "definitions") == 0)
+		return relmq__args_has(a, "--rabbitmq") ? RELMQ__SECRETS_UNUSED : RELMQ__SECRETS_NEEDED;
+	return RELMQ__SECRETS_UNUSED;
+}
+
 static const relmq__command commands[] = {
 	{ "init", "[OPTION]... MYSQL_URL [AMQP_URL]",
 	    "write a first configuration, by default relmq.json; with one URL it needs no broker. "
@@ -18,7 +33,7 @@ static const relmq__command commands[] = {
 	{ "setup", "[OPTION]...",
 	    "create or update the tables, policies, queues and bindings, and verify them; safe to run again",
 	    .run = relmq__admin_setup, .options = relmq__usage_setup_options, .no_operands = true,
-	    .checks_config = true },
+	    .checks_config = true, .secrets = secrets_of_setup },
 	{ "migrate", "[OPTION]...", "create or update relmq's tables; safe to run again, and while messages flow",
 	    .run = relmq__admin_migrate, .options = relmq__usage_migrate_options, .no_operands = true },
 	{ "run", "[OPTION]...", "run the relay, the consumer and serve in one process, until it is stopped",

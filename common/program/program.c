@@ -45,6 +45,7 @@ typedef struct call { /* what the command line asks for */
 static const relmq__program *program;
 static relmq__mistyped mistyped; /* a mistyped name on the command line, until an error has hinted at it */
 static char **command_line;      /* ends with NULL */
+static const char *unread_secret;
 
 /* --- process 1 ------------------------------------------------------------------------------- */
 
@@ -181,6 +182,11 @@ int relmq__program_misuse(const char *fmt, ...)
 	return RELMQ__EXIT_USAGE;
 }
 
+const char *relmq__program_unread_secret(void)
+{
+	return unread_secret;
+}
+
 bool relmq__program_has_one_output(void)
 {
 	struct stat out, other;
@@ -238,6 +244,14 @@ static bool ends_by_itself(const call *c)
 {
 	return c->args.last != NULL && c->args.last->ends_with != NULL &&
 	    relmq__args_has(&c->args, c->args.last->ends_with);
+}
+
+static relmq__secrets_need secrets_need(const call *c)
+{
+	const relmq__command *command = c->args.command;
+	if (c->mode != RUN || command == NULL || command->secrets == NULL)
+		return RELMQ__SECRETS_NEEDED;
+	return command->secrets(&c->args);
 }
 
 /* Only a running daemon logs JSON. The format's environment variable is known before the file is read, so it also
@@ -390,7 +404,7 @@ static bool passes_checks(call *c, const relmq__settings *s)
 	bool passes = tell_errors(remarks);
 	remarks->len = from_loading; /* the command prints its own warnings about the handlers */
 
-	if (!passes || program->check == NULL)
+	if (!passes || program->check == NULL || secrets_need(c) != RELMQ__SECRETS_NEEDED)
 		return passes;
 
 	relmq_log_set(relmq__log_stderr, RELMQ_LOG_ERROR, NULL); /* this machine need not be able to run a consumer */
@@ -510,7 +524,8 @@ static int with_settings(call *c)
 	if (status != RELMQ__EXIT_OK)
 		return status;
 
-	relmq_code loaded = relmq__variables_load(&s, c->config, &c->from, &err);
+	relmq_code loaded = relmq__variables_load_for(secrets_need(c), &s, c->config, &c->from, &err);
+	unread_secret = c->from.unread.code != RELMQ_OK ? c->from.unread.text : NULL;
 	choose_log_format(c);
 	if (loaded != RELMQ_OK) {
 		relmq_log_set(relmq__log_stderr, RELMQ_LOG_WARN, NULL);

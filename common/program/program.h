@@ -19,6 +19,9 @@ int relmq__program_main(const relmq__program *p, int argc, char **argv);
 int relmq__program_fail(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 /** Like relmq__program_fail(), for bad usage, with a hint at --help; returns RELMQ__EXIT_USAGE. */
 int relmq__program_misuse(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
+/** For a command that only wants secrets (RELMQ__SECRETS_WANTED): why one could not be read, as "FILE: KEY: what". The
+ *  command must then ask no server. NULL: none has failed. */
+const char *relmq__program_unread_secret(void);
 /** Do standard output and standard error go to the same terminal, pipe or file? */
 bool relmq__program_has_one_output(void);
 

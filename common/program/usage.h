@@ -57,6 +57,9 @@ typedef struct relmq__command {
 	const struct relmq__command *subcommands; /* or NULL */
 	/** Follows the program's `check` when --check-config comes with this command; may be NULL. */
 	relmq_code (*check)(const relmq__settings *s, relmq__error *err);
+	/** What the command needs with these arguments; NULL: all secrets. Unless it needs them, the program's `check` is
+	 *  left out too, because that looks at this machine's files. See relmq__program_unread_secret(). */
+	relmq__secrets_need (*secrets)(const relmq__args *a);
 } relmq__command;
 
 typedef struct relmq__term {

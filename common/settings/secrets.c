@@ -14,6 +14,7 @@
 #include "settings/login.h"
 #include "settings/renewed.h"
 #include "settings/settings.h"
+#include "settings/tls.h"
 
 enum {
 	PASSWORD_FILE_MAX = RELMQ__PASSWORD_MAX + 1024, /* with room for a byte order mark and line ends */
@@ -240,9 +241,24 @@ static void note_all(const relmq__settings *s)
 		relmq__redact_note(s->services[i].url, s->services[i].secret);
 }
 
+static relmq_code check_tls_files(
+    const relmq__tls_settings *t, const char *section, const char *config, relmq__error *err)
+{
+	char why[RELMQ__TLS_TEXT_SIZE];
+	if (relmq__tls_check(t, why))
+		return RELMQ_OK;
+	return relmq__config_refuse(err, config, "%s.tls.%s", section, why);
+}
+
 relmq_code relmq__settings_read_secrets(relmq__settings *s, const char *config, relmq__error *err)
 {
-	relmq_code rc = read_alerts_url(&s->alerts, config, err);
+	const relmq__tls_settings database_tls = relmq__tls_of_database(&s->mysql, NULL);
+	relmq_code rc = check_tls_files(&database_tls, "mysql", config, err);
+	if (rc == RELMQ_OK)
+		rc = check_tls_files(&s->rabbitmq.tls, "rabbitmq", config, err);
+
+	if (rc == RELMQ_OK)
+		rc = read_alerts_url(&s->alerts, config, err);
 	if (rc == RELMQ_OK)
 		rc = read_password(
 		    &s->mysql.password, &s->mysql.credential, s->mysql.password_file, &mysql, config, err);

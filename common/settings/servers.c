@@ -38,7 +38,7 @@ relmq_code relmq__settings_check_host(
 static relmq_code check_tls(const relmq__tls_settings *t, const char *section, const char *file, relmq__error *err)
 {
 	char why[RELMQ__TLS_TEXT_SIZE];
-	if (relmq__tls_check(t, why))
+	if (relmq__tls_check_keys(t, why))
 		return RELMQ_OK;
 	return relmq__config_refuse(err, file, "%s.tls.%s", section, why);
 }

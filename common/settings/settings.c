@@ -39,7 +39,7 @@ void relmq__settings_free(relmq__settings *s)
 
 /* --- loading and showing ------------------------------------------------------------ */
 
-relmq_code relmq__settings_complete(relmq__settings *s, const char *path, relmq__error *err)
+relmq_code relmq__settings_complete_keys(relmq__settings *s, const char *path, relmq__error *err)
 {
 	const char *file = path != NULL ? path : no_file;
 	fill_port(&s->rabbitmq);
@@ -62,8 +62,14 @@ relmq_code relmq__settings_complete(relmq__settings *s, const char *path, relmq_
 		rc = relmq__settings_complete_services(s, file, err);
 	if (rc == RELMQ_OK)
 		rc = relmq__settings_complete_checks(s, file, err);
+	return rc;
+}
+
+relmq_code relmq__settings_complete(relmq__settings *s, const char *path, relmq__error *err)
+{
+	relmq_code rc = relmq__settings_complete_keys(s, path, err);
 	if (rc == RELMQ_OK)
-		rc = relmq__settings_read_secrets(s, file, err);
+		rc = relmq__settings_read_secrets(s, path != NULL ? path : no_file, err);
 
 	if (rc != RELMQ_OK)
 		relmq__settings_free(s);

@@ -13,6 +13,12 @@
 #include "base/error.h"
 #include "settings/values.h"
 
+typedef enum relmq__secrets_need { /* about the files of secrets and of TLS, and systemd's credentials */
+	RELMQ__SECRETS_NEEDED,     /* loading fails if one cannot be used */
+	RELMQ__SECRETS_WANTED,     /* they are read, and loading goes on if one cannot be used */
+	RELMQ__SECRETS_UNUSED      /* none is read */
+} relmq__secrets_need;
+
 /** Fills `s` with the defaults, and reads no file and no secret. Fails only with RELMQ_ENOMEM. */
 [[nodiscard]] relmq_code relmq__settings_default(relmq__settings *s, relmq__error *err);
 
@@ -31,6 +37,8 @@
 
 /** The second half of loading, for values that are read: the checks across keys, and the secrets. */
 [[nodiscard]] relmq_code relmq__settings_complete(relmq__settings *s, const char *path, relmq__error *err);
+/** Only the checks across keys: reads no secret and no file of TLS. The caller frees `s` also after a failure. */
+[[nodiscard]] relmq_code relmq__settings_complete_keys(relmq__settings *s, const char *path, relmq__error *err);
 
 /** Writes the settings as JSON that can be loaded again: a password shows as "(hidden)" or "(none)", and the reader
  *  ignores both. alerts.url is hidden too, and loads again only from alerts.url_file. False: the write failed. */
@@ -135,7 +143,7 @@ const relmq__check_server *relmq__settings_server(const relmq__settings *s, cons
 
 /* Where each secret comes from: the configuration's own key, else the environment, else a credential of systemd. */
 
-/** Fills the passwords and alerts.url. RELMQ_ECONFIG begins with `config`. */
+/** Checks the servers' files of TLS, and fills the passwords and alerts.url. RELMQ_ECONFIG begins with `config`. */
 [[nodiscard]] relmq_code relmq__settings_read_secrets(relmq__settings *s, const char *config, relmq__error *err);
 /** Logs each secret whose file or credential is there and empty. That is no error: an account may need none. */
 void relmq__settings_tell_empty_secrets(const relmq__settings *s);

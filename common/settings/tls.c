@@ -118,9 +118,8 @@ static bool check_files(const relmq__tls_settings *t, relmq__buf *key, char *why
 	return ok;
 }
 
-bool relmq__tls_check(const relmq__tls_settings *t, char why[RELMQ__TLS_TEXT_SIZE])
+bool relmq__tls_check_keys(const relmq__tls_settings *t, char why[RELMQ__TLS_TEXT_SIZE])
 {
-	relmq__buf key = { 0 };
 	if (!t->enabled)
 		return true;
 
@@ -136,7 +135,17 @@ bool relmq__tls_check(const relmq__tls_settings *t, char why[RELMQ__TLS_TEXT_SIZ
 		    t->key_file[0] == '\0' ? "key_file" : "cert_file");
 		return false;
 	}
+	return true;
+}
 
+bool relmq__tls_check(const relmq__tls_settings *t, char why[RELMQ__TLS_TEXT_SIZE])
+{
+	if (!t->enabled)
+		return true;
+	if (!relmq__tls_check_keys(t, why))
+		return false;
+
+	relmq__buf key = { 0 };
 	bool ok = check_files(t, &key, why);
 	relmq__buf_wipe(&key);
 	return ok;

@@ -27,8 +27,10 @@ bool relmq__tls_leaves_loopback(const relmq__servers *servers);
  *  be NULL. */
 [[nodiscard]] relmq_code relmq__tls_check_broker(const relmq__settings *s, const char *file, relmq__error *err);
 
-/** Checks the TLS files at the start, so that a bad file does not first show at a reconnect. False: `why` names the key
- *  and the problem. An encrypted key is refused, because a daemon cannot ask for a passphrase. */
+/** Checks the keys of TLS against each other, and reads no file. False: `why` names the key and the problem. */
+bool relmq__tls_check_keys(const relmq__tls_settings *t, char why[RELMQ__TLS_TEXT_SIZE]);
+/** Like relmq__tls_check_keys(), and checks the files, so that a bad file does not first show at a reconnect. An
+ *  encrypted key is refused, because a daemon cannot ask for a passphrase. */
 bool relmq__tls_check(const relmq__tls_settings *t, char why[RELMQ__TLS_TEXT_SIZE]);
 
 /** The file and the folder of OpenSSL's default authorities, which SSL_CERT_FILE and SSL_CERT_DIR override. NULL: not

@@ -407,7 +407,8 @@ static void remark_yielded(loader *l)
 }
 
 /* Applies the keys' variables before the URLs, whose TLS depends on them, and again after, so that they win. */
-relmq_code relmq__variables_load(relmq__settings *s, const char *path, relmq__sources *from, relmq__error *err)
+relmq_code relmq__variables_load_for(
+    relmq__secrets_need need, relmq__settings *s, const char *path, relmq__sources *from, relmq__error *err)
 {
 	loader l = { .s = s, .from = from, .err = err };
 	memset(s, 0, sizeof(*s));
@@ -436,7 +437,13 @@ relmq_code relmq__variables_load(relmq__settings *s, const char *path, relmq__so
 		return rc;
 	}
 
-	rc = relmq__settings_complete(s, path, err);
+	const char *name = path != NULL ? path : "configuration";
+	rc = relmq__settings_complete_keys(s, path, err);
+	if (rc == RELMQ_OK && need == RELMQ__SECRETS_NEEDED)
+		rc = relmq__settings_read_secrets(s, name, err);
+	if (rc == RELMQ_OK && need == RELMQ__SECRETS_WANTED &&
+	    relmq__settings_read_secrets(s, name, &from->unread) == RELMQ_ENOMEM)
+		rc = relmq__fail_nomem(err);
 	if (rc == RELMQ_OK)
 		rc = relmq__tls_check_broker(s, path, err);
 	if (rc != RELMQ_OK)
@@ -447,6 +454,11 @@ relmq_code relmq__variables_load(relmq__settings *s, const char *path, relmq__so
 		blame_line(from, err);
 	}
 	return rc;
+}
+
+relmq_code relmq__variables_load(relmq__settings *s, const char *path, relmq__sources *from, relmq__error *err)
+{
+	return relmq__variables_load_for(RELMQ__SECRETS_NEEDED, s, path, from, err);
 }
 
 void relmq__variables_free(relmq__sources *from)

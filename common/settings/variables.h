@@ -15,12 +15,16 @@ typedef struct relmq__sources { /* where the values came from */
 	const char *file;       /* borrowed; NULL: none */
 	relmq__config_notes notes;
 	const char *variable[RELMQ__KEYS_MAX]; /* static; for each key, the variable that set it, or NULL */
+	relmq__error unread;                   /* with RELMQ__SECRETS_WANTED: why a file could not be used */
 } relmq__sources;
 
 /** Like relmq__settings_load(). RELMQ_ECONFIG begins with the variable, if one is at fault, and shows no secret. Free
  *  `from` also after a failure. */
 [[nodiscard]] relmq_code relmq__variables_load(
     relmq__settings *s, const char *path, relmq__sources *from, relmq__error *err);
+/** Like relmq__variables_load(), for a command that can do without secrets. */
+[[nodiscard]] relmq_code relmq__variables_load_for(
+    relmq__secrets_need need, relmq__settings *s, const char *path, relmq__sources *from, relmq__error *err);
 void relmq__variables_free(relmq__sources *from);
 
 /** Writes a line for each value that is no default: the key, and where the value came from. */

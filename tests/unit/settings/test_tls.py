@@ -57,3 +57,13 @@ class TlsRule(Case):
     def test_an_editor_offers_no_default_that_turns_tls_off(self):
         schema = json.loads(self.capture("relmq", "--config-schema").stdout)
         self.assertNotIn("default", schema["properties"]["mysql"]["properties"]["tls"]["properties"]["enabled"])
+
+    def test_printing_for_a_dba_needs_no_file_of_the_service(self):
+        files = {"password_file": "/no/such", "tls": {"enabled": True, "ca_file": "/no/such"}}
+        queues = [{"queue": "a", "handler": {"kind": "plugin", "path": "/no/such.so"}},
+                  {"queue": "b", "handler": {"kind": "exec", "command": ["/no/such"]}}]
+        config = {"mysql": files, "rabbitmq": files, "consumer": {"queues": queues},
+                  "serve": {"password_file": "/no/such"}, "alerts": {"command": ["/no/such"], "url_file": "/no/such"}}
+        self.assertIn("cannot read", self.refusal(**config))
+        self.assertIn("CREATE TABLE", self.call("relmq", "setup", "--print", "sql", "--from-nothing", config=config))
+        self.assertIn('"queues"', self.call("relmq", "setup", "--print", "definitions", "--rabbitmq", "4.1", config=config))
