@@ -89,7 +89,8 @@ set_target_properties(relmq-test-declare PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${P
 
 # What any test may start or load. ./dev test builds this, and the programs of the tests that it runs.
 add_custom_target(relmq_test_tools)
-add_dependencies(relmq_test_tools relmq_product relmq-test-declare test_plugin sql_plugin print_configuration_page)
+add_dependencies(relmq_test_tools relmq_product relmq-test-declare test_plugin sql_plugin print_configuration_page
+    print_rights_page)
 
 add_subdirectory(fuzz)
 if(NOT RELMQ_VALGRIND) # valgrind is too slow for these

@@ -25,21 +25,31 @@ static bool has_bindings(const relmq__consumer_settings *c)
 	return false;
 }
 
+static bool parks_in_place(const relmq__consumer_settings *c)
+{
+	for (size_t i = 0; i < c->queue_count; i++)
+		if (c->queues[i].on_park == RELMQ__PARK_HOLD_KEY)
+			return true;
+	return false;
+}
+
 bool relmq__feature_is_used(relmq__feature feature, const relmq__settings *s)
 {
 	switch (feature) {
-	case RELMQ__WITH_BROKER:
-		return s->broker != RELMQ__BROKER_NONE;
 	case RELMQ__WITHOUT_BROKER:
 		return s->broker == RELMQ__BROKER_NONE;
 	case RELMQ__WITH_BINDINGS:
 		return has_bindings(&s->consumer);
 	case RELMQ__WITH_SAGAS:
 		return s->saga_count > 0;
+	case RELMQ__WITH_ON_PARK:
+		return parks_in_place(&s->consumer);
 	case RELMQ__WITH_AUDIT:
 		return s->audit;
 	case RELMQ__WITH_ACTIONS:
 		return s->serve.actions;
+	case RELMQ__WITH_ACTIONS_WITHOUT_BROKER:
+		return s->serve.actions && s->broker == RELMQ__BROKER_NONE;
 	default:
 		return true;
 	}
@@ -48,12 +58,13 @@ bool relmq__feature_is_used(relmq__feature feature, const relmq__settings *s)
 const char *relmq__feature_name(relmq__feature feature)
 {
 	static const char *const names[RELMQ__FEATURES] = {
-		[RELMQ__WITH_BROKER] = "a broker",
 		[RELMQ__WITHOUT_BROKER] = "`\"broker\": \"none\"`",
 		[RELMQ__WITH_BINDINGS] = "`bindings`",
 		[RELMQ__WITH_SAGAS] = "`sagas`",
+		[RELMQ__WITH_ON_PARK] = "`\"on_park\": \"hold_key\"`",
 		[RELMQ__WITH_AUDIT] = "`audit`",
 		[RELMQ__WITH_ACTIONS] = "`serve.actions`",
+		[RELMQ__WITH_ACTIONS_WITHOUT_BROKER] = "`serve.actions`, and no broker",
 	};
 	return names[feature];
 }

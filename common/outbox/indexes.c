@@ -8,7 +8,8 @@
 #include "outbox/status.h"
 #include "schema/migrate_lock.h"
 
-#define AUDITS_DUE "KEY due (status, next_retry_at, id, exchange, routing_key)"
+/* The audit's index `due` ends with the destination. */
+#define AUDITS_COLUMNS "status, next_retry_at, id, exchange, routing_key"
 
 static const struct {
 	const char *name, *columns, *stand_in;
@@ -52,8 +53,11 @@ typedef struct contents { /* of the database */
 
 static relmq_code read_contents(relmq__db *db, contents *c, relmq__error *err)
 {
+	bool has_sagas = false;
 	relmq_code code = relmq__db_number(db, 0, &c->version, err, "SELECT MAX(version) FROM relmq_schema");
-	if (code == RELMQ_OK)
+	if (code == RELMQ_OK) /* a plan for an upgrade is made before the migrations */
+		code = relmq__schema_has(db, "message_saga", "id", &has_sagas, err);
+	if (code == RELMQ_OK && has_sagas)
 		code = relmq__db_number(db, 0, &c->sagas, err, "SELECT 1 FROM message_saga LIMIT 1");
 	if (code == RELMQ_OK)
 		code = relmq__db_number(db, 0, &c->sent, err,
@@ -90,7 +94,7 @@ void relmq__indexes_of_new_outbox(
 	bool has_msg_id = all || plan[RELMQ__INDEX_MSG_ID].reason != NULL;
 	(void) snprintf(keys, RELMQ__OUTBOX_KEYS_SIZE, "%s%sKEY ready (status, shard, id, key_hash, next_retry_at)%s",
 	    has_due && !settings->audit ? "KEY due (status, next_retry_at), " : "",
-	    has_msg_id ? "KEY msg_id (msg_id), " : "", settings->audit ? ", " AUDITS_DUE : "");
+	    has_msg_id ? "KEY msg_id (msg_id), " : "", settings->audit ? ", KEY due (" AUDITS_COLUMNS ")" : "");
 }
 
 relmq_code relmq__migrate_with_indexes(relmq__db *db, const relmq__settings *settings, int target,
@@ -101,52 +105,54 @@ relmq_code relmq__migrate_with_indexes(relmq__db *db, const relmq__settings *set
 	return relmq__migrate_to(db, target, keys, note, done, err);
 }
 
-static relmq_code alter(relmq__db *db, bool drops, relmq__index_plan *plan, relmq__error *err)
+/* Completes the plan, and appends the ALTER that fulfils it, or nothing. */
+static relmq_code add_alter(
+    relmq__db *db, bool audits, bool drops, relmq__index_plan *plan, relmq__buf *sql, relmq__error *err)
 {
-	relmq__buf sql = { 0 };
+	int64_t has_destination = 0;
 	relmq_code code = RELMQ_OK;
+	if (audits)
+		code = relmq__db_number(db, 0, &has_destination, err,
+		    "SELECT 1 FROM information_schema.statistics WHERE table_schema = DATABASE()"
+		    " AND table_name = 'message_outbox' AND index_name = 'due' AND column_name = 'routing_key'");
+
+	const char *before = "ALTER TABLE message_outbox";
 	for (relmq__index i = 0; i < RELMQ__INDEXES && code == RELMQ_OK; i++) {
+		bool is_audits = audits && i == RELMQ__INDEX_DUE;
 		code = relmq__index_exists(db, i, &plan[i].existed, err);
 		if (plan[i].existed && plan[i].reason == NULL && !drops)
 			plan[i].reason = "none is to be dropped";
-		if (plan[i].existed == (plan[i].reason != NULL))
-			continue;
+		plan[i].is_rebuilt = is_audits && plan[i].existed && has_destination == 0;
 
-		relmq__buf_adds(&sql, sql.len > 0 ? "," : "ALTER TABLE message_outbox");
-		if (plan[i].existed)
-			relmq__buf_addf(&sql, " DROP KEY %s", indexes[i].name);
-		else
-			relmq__buf_addf(&sql, " ADD KEY %s (%s)", indexes[i].name, indexes[i].columns);
+		if (plan[i].is_rebuilt || (plan[i].existed && plan[i].reason == NULL)) {
+			relmq__buf_addf(sql, "%s DROP KEY %s", before, indexes[i].name);
+			before = ",";
+		}
+		if (plan[i].is_rebuilt || (!plan[i].existed && plan[i].reason != NULL)) {
+			relmq__buf_addf(sql, "%s ADD KEY %s (%s)", before, indexes[i].name,
+			    is_audits ? AUDITS_COLUMNS : indexes[i].columns);
+			before = ",";
+		}
 	}
-
-	if (code == RELMQ_OK && (sql.len > 0 || sql.failed))
-		code = relmq__db_run_exclusive(db, "message_outbox", relmq__buf_text(&sql), err);
-	relmq__buf_free(&sql);
 	return code;
 }
 
-relmq_code relmq__index_widen_due(relmq__db *db, bool *changed, relmq__error *err)
+relmq_code relmq__indexes_plan(relmq__db *db, const relmq__settings *settings, relmq__index_choice choice,
+    relmq__index_plan plan[RELMQ__INDEXES], relmq__buf *sql, relmq__error *err)
 {
-	relmq__migrate_lock lock;
-	int64_t has_key = 0; /* -1: the index is missing */
-	*changed = false;
+	bool all = choice == RELMQ__INDEXES_ALL;
+	for (relmq__index i = 0; i < RELMQ__INDEXES; i++)
+		plan[i] = (relmq__index_plan){ .reason = all ? "all are asked for" : NULL };
 
-	relmq_code code = relmq__migrate_lock_take(&lock, db, err);
-	if (code != RELMQ_OK)
-		return code;
+	if (!all) {
+		contents found = {};
+		relmq_code code = read_contents(db, &found, err);
+		if (code != RELMQ_OK)
+			return code;
+		give_reasons(settings, &found, plan);
+	}
 
-	code = relmq__db_number(db, -1, &has_key, err,
-	    "SELECT MAX(column_name = 'routing_key') FROM information_schema.statistics"
-	    " WHERE table_schema = DATABASE() AND table_name = 'message_outbox' AND index_name = 'due'");
-	if (code == RELMQ_OK && has_key <= 0)
-		code = relmq__db_run_exclusive(db, "message_outbox",
-		    has_key == 0 ? "ALTER TABLE message_outbox DROP KEY due, ADD " AUDITS_DUE
-		                 : "ALTER TABLE message_outbox ADD " AUDITS_DUE,
-		    err);
-
-	*changed = code == RELMQ_OK && has_key <= 0;
-	relmq__migrate_lock_release(&lock);
-	return code;
+	return add_alter(db, settings->audit, choice == RELMQ__INDEXES_NEEDED, plan, sql, err);
 }
 
 relmq__index_choice relmq__index_choice_of(const char *name)
@@ -158,24 +164,16 @@ relmq_code relmq__indexes_set(relmq__db *db, const relmq__settings *settings, re
     relmq__index_plan plan[RELMQ__INDEXES], relmq__error *err)
 {
 	relmq__migrate_lock lock;
-	bool all = choice == RELMQ__INDEXES_ALL;
-	for (relmq__index i = 0; i < RELMQ__INDEXES; i++)
-		plan[i] = (relmq__index_plan){ .reason = all ? "all are asked for" : NULL };
-
+	relmq__buf sql = { 0 };
 	relmq_code code = relmq__migrate_lock_take(&lock, db, err);
 	if (code != RELMQ_OK)
 		return code;
 
-	if (!all) {
-		contents found;
-		code = read_contents(db, &found, err);
-		if (code == RELMQ_OK)
-			give_reasons(settings, &found, plan);
-	}
+	code = relmq__indexes_plan(db, settings, choice, plan, &sql, err);
+	if (code == RELMQ_OK && (sql.len > 0 || sql.failed))
+		code = relmq__db_run_exclusive(db, "message_outbox", relmq__buf_text(&sql), err);
 
-	if (code == RELMQ_OK)
-		code = alter(db, choice == RELMQ__INDEXES_NEEDED, plan, err);
-
+	relmq__buf_free(&sql);
 	relmq__migrate_lock_release(&lock);
 	return code;
 }

@@ -35,21 +35,22 @@ const char *relmq__index_to_force(relmq__db *db, relmq__index index);
 typedef struct relmq__index_plan {
 	const char *reason; /* why the index is wanted; NULL: it is not */
 	bool existed;
+	bool is_rebuilt; /* it existed, but without the columns that the audit needs */
 } relmq__index_plan;
 
+/** Changes nothing. Appends to `sql` the statement that relmq__indexes_set() would run, if there is one. */
+[[nodiscard]] relmq_code relmq__indexes_plan(relmq__db *db, const relmq__settings *settings, relmq__index_choice choice,
+    relmq__index_plan plan[RELMQ__INDEXES], relmq__buf *sql, relmq__error *err);
 /** Adds and drops indexes in one statement, under the lock of migrations. The server does that online. An index is
  *  needed if the settings, the rows or the schema's version call for it. */
 [[nodiscard]] relmq_code relmq__indexes_set(relmq__db *db, const relmq__settings *settings, relmq__index_choice choice,
     relmq__index_plan plan[RELMQ__INDEXES], relmq__error *err);
-/** Writes the secondary keys of a new outbox: those that relmq__indexes_set() and, with `audit`,
- *  relmq__index_widen_due() would give it. */
+/** Writes the secondary keys of a new outbox: those that relmq__indexes_set() would give it. */
 void relmq__indexes_of_new_outbox(
     const relmq__settings *settings, relmq__index_choice choice, char keys[RELMQ__OUTBOX_KEYS_SIZE]);
 /** Migrates as relmq__migrate_to() does. If that creates the outbox, it has those keys at once. */
 [[nodiscard]] relmq_code relmq__migrate_with_indexes(relmq__db *db, const relmq__settings *settings, int target,
     relmq__index_choice choice, relmq__fix_note *note, relmq__migrated *done, relmq__error *err);
-/** For the audit: makes sure that the index `due` exists, and ends with the destination. */
-[[nodiscard]] relmq_code relmq__index_widen_due(relmq__db *db, bool *changed, relmq__error *err);
 /** The choice for a name: "all"; for any other name, and for NULL, "needed". */
 relmq__index_choice relmq__index_choice_of(const char *name);
 

@@ -128,11 +128,13 @@ static void add_record(relmq__buf *sql, const relmq__migrations *series, int fir
 		    names_release ? ", '" RELMQ_VERSION "'" : "");
 }
 
+/* The versions come first. If somebody runs the script on the tables of an earlier release, it then ends at a duplicate
+ * key, before it can record additions that those tables lack. */
 void relmq__migrate_add_records(relmq__buf *sql)
 {
-	add_record(sql, &relmq__additions, 1, relmq__additions.count, true);
-	relmq__buf_adds(sql, ";\n");
 	add_record(sql, &relmq__versions, 1, RELMQ__SCHEMA_ONE_INDEX, true);
+	relmq__buf_adds(sql, ";\n");
+	add_record(sql, &relmq__additions, 1, relmq__additions.count, true);
 	relmq__buf_adds(sql, ";\n");
 }
 

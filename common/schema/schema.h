@@ -7,7 +7,7 @@
  *
  * ADDITIONS (common/schema/additions, counted in relmq_schema_addition). The last release keeps running beside them: an
  * addition is a new table or view, a nullable, invisible column, a new default, or a table's comment. Every
- * `relmq migrate` applies them. Today's programs need them all, and refuse to run without: see schema/needs.h.
+ * `relmq migrate` applies them. Today's programs need them all, and refuse to run without: see needs/check.h.
  *
  * Every statement must be harmless when it runs again, also after later statements have run. */
 #ifndef RELMQ_SCHEMA_SCHEMA_H

@@ -327,7 +327,7 @@ relmq_code relmq__agreement_tick(relmq__agreement *a, relmq__db *db, relmq__erro
 		return RELMQ_OK;
 
 	/* While a table or a right is missing, every worker fails here in turn, and so the whole process waits. */
-	relmq_code code = relmq__needs_check(&a->sessions->needs, RELMQ__DAEMON_CONSUMER, db, a->settings, err);
+	relmq_code code = relmq__needs_check(&a->sessions->needs, RELMQ__FOR_CONSUMER, db, a->settings, err);
 	if (code == RELMQ_OK)
 		code = relmq__only_lost_session(db, run_round(a, db, err));
 	atomic_store(&a->due_ms, code == RELMQ_OK ? relmq__now_ms() + a->round_ms : due_ms);

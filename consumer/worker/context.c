@@ -90,8 +90,6 @@ static relmq_code check_queue(relmq__worker_context *w, const relmq__work_queue 
 {
 	relmq__error why = {};
 	relmq_code code = q->once_per.part_count > 0 ? relmq__once_check(&w->db, &why) : RELMQ_OK;
-	if (code == RELMQ_OK && q->settings->on_park == RELMQ__PARK_HOLD_KEY)
-		code = relmq__on_park_check(&w->db, &why);
 	if (code != RELMQ_OK)
 		return relmq__work_queue_error(q, &why, err);
 
@@ -235,7 +233,7 @@ static relmq_code open_and_check(relmq__worker_context *w, relmq__error *err)
 	if (code == RELMQ_OK && !w->self->is_caller)
 		code = relmq__server_defaults_note(&w->db, err);
 	if (code == RELMQ_OK)
-		code = relmq__needs_check_session(&w->env->sessions->needs, RELMQ__DAEMON_CONSUMER, &w->db,
+		code = relmq__needs_check_session(&w->env->sessions->needs, RELMQ__FOR_CONSUMER, &w->db,
 		    w->env->settings, atomic_load(&w->env->sessions->checked), err);
 	if (code == RELMQ_OK && meets_handlers)
 		code = check_server(w, err);

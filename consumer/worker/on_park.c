@@ -7,21 +7,6 @@
 #include "dlx/ladder/ladder.h"
 #include "dlx/table/parked_table.h"
 
-relmq_code relmq__on_park_check(relmq__db *db, relmq__error *err)
-{
-	relmq__error why = {};
-	relmq_code code = relmq__parked_table_check_insert(db, &why);
-
-	if (code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT)
-		return relmq__fail(err, RELMQ_ESCHEMA, RELMQ_F_FATAL,
-		    "on_park cannot use its table (error %d): grant the account SELECT, INSERT"
-		    " and UPDATE on message_parked",
-		    why.native);
-	if (code != RELMQ_OK)
-		*err = why;
-	return code;
-}
-
 /* A saga's command is answered instead of parked, and nothing may keep an undo waiting. */
 bool relmq__on_park_holds_key(const relmq__work_queue *q, const relmq_delivery *d)
 {

@@ -240,8 +240,6 @@ void relmq__worker_batch_db_failed(relmq__worker_context *w, relmq_delivery **ds
 
 /* For outcome.c: "on_park": "hold_key". After RELMQ_EDB the delivery keeps its state; try again. */
 
-/** Checks at the start that the account has its rights on message_parked. RELMQ_ESCHEMA says what to do. */
-[[nodiscard]] relmq_code relmq__on_park_check(relmq__db *db, relmq__error *err);
 /** For a delivery that is to be parked: whether it holds its key. */
 bool relmq__on_park_holds_key(const relmq__work_queue *q, const relmq_delivery *d);
 /** Call before the failure is recorded. A delivery from the broker can be rejected on arrival, while earlier messages

@@ -176,13 +176,6 @@ relmq_code relmq__parked_table_insert(
 	return code;
 }
 
-relmq_code relmq__parked_table_check_insert(relmq__db *db, relmq__error *err)
-{
-	return relmq__db_runf(db, NULL, err,
-	    "INSERT INTO message_parked (queue, properties, headers, payload, placeholder) SELECT '', '', '', '', 0"
-	    " FROM DUAL WHERE FALSE ON DUPLICATE KEY UPDATE id = id");
-}
-
 /* --- replaying ----------------------------------------------------------------------------- */
 
 #define DUE                                                                                     \

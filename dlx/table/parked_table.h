@@ -33,9 +33,6 @@ void relmq__parked_table_free(relmq__parked_table *t);
 [[nodiscard]] relmq_code relmq__parked_table_insert(
     relmq__db *db, const relmq__msg *msg, const char *queue, uint64_t placeholder, uint64_t *id, relmq__error *err);
 
-/** Fails as an INSERT with a placeholder would, for the lack of a right. Stores nothing. */
-[[nodiscard]] relmq_code relmq__parked_table_check_insert(relmq__db *db, relmq__error *err);
-
 typedef struct relmq__parked_row {
 	relmq__row_name name;
 	relmq__msg *msg;   /* the caller frees the message */

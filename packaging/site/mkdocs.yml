@@ -38,6 +38,7 @@ nav:
       - guides/INSTALLING.md
       - guides/NO_BROKER.md
       - guides/PRODUCTION.md
+      - guides/SERVICES.md
       - guides/MONITORING.md
       - guides/AUDIT.md
       - guides/BACKUPS.md

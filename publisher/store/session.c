@@ -49,8 +49,8 @@ relmq_code relmq__store_open_session(relmq__store *s, relmq__error *err)
 	if (code == RELMQ_OK && s->db.is_mariadb)
 		code = relmq__db_runf(&s->db, NULL, err, "SET SESSION check_constraint_checks = 0");
 	if (code == RELMQ_OK)
-		code = relmq__needs_check_session(&s->needs, RELMQ__DAEMON_RELAY, &s->db, s->relay->settings,
-		    s->relay->lease.emptied.had_leases, err);
+		code = relmq__needs_check_session(
+		    &s->needs, RELMQ__FOR_RELAY, &s->db, s->relay->settings, s->relay->lease.emptied.had_leases, err);
 	if (code == RELMQ_OK && !s->is_confirmed)
 		code = confirm_defaults(s, err);
 	if (code != RELMQ_OK) {

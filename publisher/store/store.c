@@ -122,7 +122,7 @@ static relmq_code tick(relmq__store *s, relmq__error *err)
 	s->scan.has_resting_rows = s->scan.has_resting_rows && !due;
 
 	if (due)
-		code = relmq__needs_check(&s->needs, RELMQ__DAEMON_RELAY, &s->db, s->relay->settings, err);
+		code = relmq__needs_check(&s->needs, RELMQ__FOR_RELAY, &s->db, s->relay->settings, err);
 	if (code == RELMQ_OK && due)
 		code = relmq__lease_tick(&s->relay->lease, &s->db, err);
 	if (due && (s->relay->lease.has_compared_vhost || s->relay->lease.without_broker))

@@ -23,6 +23,8 @@ typedef struct relmq__accounts {
  *  program, such as SERVICE-relay, and none for a consumer without queues. */
 relmq__accounts relmq__accounts_of(const relmq__settings *s, const relmq__args *a, const char *user);
 
+/** `relmq setup --print grants`. Returns the exit status. */
+int relmq__handover_print_grants(const relmq__settings *s, const relmq__args *a);
 /** `relmq setup --print broker`. `version` is that of --rabbitmq, or 0. Returns the exit status. */
 int relmq__handover_print_broker(const relmq__settings *s, const relmq__args *a, unsigned version);
 

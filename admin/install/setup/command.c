@@ -12,12 +12,12 @@
 #include "admin/shell.h"
 #include "base/error.h"
 #include "base/shipped.h"
-#include "outbox/indexes.h"
+#include "needs/check.h"
 #include "program/program.h"
 #include "records/homes/upgrade.h"
 #include "records/saga/saga_needs.h"
 
-enum { RABBITMQ_OLDEST = 31000 };
+enum { RABBITMQ_OLDEST = 31000, PREVIEW_LOCK_WAIT_S = 10 };
 
 /* The choices of --print. */
 typedef enum mode { SET_UP = -1, PRINT_SQL, PRINT_DEFINITIONS, PRINT_GRANTS, PRINT_BROKER } mode;
@@ -65,15 +65,6 @@ static const char *misuse_in(const relmq__args *a, mode m)
 	return version != NULL && version_of(version) < RABBITMQ_OLDEST
 	    ? "--rabbitmq takes a version from 3.10 on, such as 4.1"
 	    : NULL;
-}
-
-static relmq_code index_for_audit(relmq__db *db, relmq__error *err)
-{
-	bool changed = false;
-	relmq_code code = relmq__index_widen_due(db, &changed, err);
-	if (changed)
-		(void) printf("index due: now has the destination too, for the audit\n");
-	return code;
 }
 
 /* A key that cascades, or sets NULL, lets the relay delete. So does any key while the relay keeps its rows for ever. */
@@ -124,38 +115,49 @@ static relmq_code refuse_unsafe_settings(relmq__db *db, relmq__error *err)
 	    " setting(s) above, and run this again");
 }
 
-static int set_up_tables(const relmq__settings *s, bool changes, bool as_sql)
+static int set_up_tables(const relmq__settings *s, bool changes)
 {
 	relmq__db db;
 	relmq__error err = {};
 	relmq__mysql_settings long_timeouts = s->mysql;
 
 	relmq_code code = changes ? relmq__migrate_open(&db, &long_timeouts, &err)
-	                          : relmq__db_open_any(&db, &s->mysql, 10, false, &err);
-	if (code == RELMQ_OK && !as_sql)
+	                          : relmq__db_open_any(&db, &s->mysql, PREVIEW_LOCK_WAIT_S, false, &err);
+	if (code == RELMQ_OK && changes) /* a table without rights would look like a missing one */
+		code = relmq__rights_check(RELMQ__FOR_ADMIN, &db, s, &err);
+	if (code == RELMQ_OK)
 		code = relmq__upgrade_check_setup(&db, s, &err);
 	if (code == RELMQ_OK)
-		code = changes ? relmq__tables_set_up(&db, s, &err) : relmq__tables_preview(&db, s, as_sql, &err);
+		code = changes ? relmq__tables_set_up(&db, s, &err) : relmq__tables_preview(&db, s, false, &err);
 
-	if (code == RELMQ_OK && changes && s->audit)
-		code = index_for_audit(&db, &err);
-	if (code == RELMQ_OK && !as_sql)
+	if (code == RELMQ_OK)
 		code = refuse_unsafe_settings(&db, &err);
-	if (code == RELMQ_OK && !as_sql)
+	if (code == RELMQ_OK)
 		code = refuse_foreign_key(&db, &s->publisher, &err);
 
 	return relmq__tables_close(&db, "setup", &s->mysql, code, &err);
 }
 
+/* Before the hand-over there is no account to ask with, so the script is for a new database. On tables that exist, that
+ * script stops with an error before it records anything. */
 static int print_sql(const relmq__settings *s, bool from_nothing)
 {
+	relmq__db db = { 0 };
 	relmq__error err = {};
-	if (!from_nothing)
-		return set_up_tables(s, false, true);
+	const char *obstacle = relmq__program_unread_secret();
 
-	if (relmq__tables_preview(NULL, s, true, &err) != RELMQ_OK)
-		return relmq__program_fail("setup: %s", err.text);
-	return RELMQ__EXIT_OK;
+	bool asks = !from_nothing && obstacle == NULL;
+	if (asks && relmq__db_open_any(&db, &s->mysql, PREVIEW_LOCK_WAIT_S, false, &err) != RELMQ_OK) {
+		obstacle = err.text;
+		asks = false;
+	}
+	if (obstacle != NULL)
+		(void) relmq__program_fail(
+		    "setup: this script is for a new database; that of an upgrade needs a login, which failed: %s",
+		    obstacle);
+
+	relmq_code code = relmq__tables_preview(asks ? &db : NULL, s, true, &err);
+	return relmq__tables_close(&db, "setup", &s->mysql, code, &err);
 }
 
 static bool print_definitions(relmq__setup *setup, const char *version)
@@ -274,7 +276,7 @@ static bool set_up_queues(relmq__setup *setup)
 static bool set_up(relmq__setup *setup, const relmq__args *a)
 {
 	const relmq__settings *s = setup->settings;
-	if (set_up_tables(s, !setup->dry_run, false) != RELMQ__EXIT_OK)
+	if (set_up_tables(s, !setup->dry_run) != RELMQ__EXIT_OK)
 		return false;
 	(void) fflush(stdout);
 
@@ -331,6 +333,8 @@ int relmq__admin_setup(const relmq__settings *s, const relmq__args *a)
 
 	if (m == PRINT_SQL)
 		return print_sql(s, relmq__args_has(a, "--from-nothing"));
+	if (m == PRINT_GRANTS)
+		return relmq__handover_print_grants(s, a);
 	if (m == PRINT_BROKER) {
 		const char *version = relmq__args_text(a, "--rabbitmq");
 		return relmq__handover_print_broker(s, a, version != NULL ? version_of(version) : 0);

@@ -43,6 +43,11 @@ relmq_code relmq__tables_migrate(
 	return code;
 }
 
+static bool changes(const relmq__index_plan *plan)
+{
+	return plan->is_rebuilt || plan->existed != (plan->reason != NULL);
+}
+
 relmq_code relmq__tables_set_indexes(
     relmq__db *db, const relmq__settings *s, relmq__index_choice choice, relmq__error *err)
 {
@@ -51,9 +56,11 @@ relmq_code relmq__tables_set_indexes(
 
 	for (relmq__index i = 0; i < RELMQ__INDEXES && code == RELMQ_OK; i++) {
 		const char *name = relmq__index_name(i);
-		if (choice == RELMQ__INDEXES_AT_LEAST_NEEDED && plan[i].existed == (plan[i].reason != NULL))
+		if (choice == RELMQ__INDEXES_AT_LEAST_NEEDED && !changes(&plan[i]))
 			continue;
-		if (plan[i].reason == NULL)
+		if (plan[i].is_rebuilt)
+			(void) printf("index %s: now has the destination too, for the audit\n", name);
+		else if (plan[i].reason == NULL)
 			(void) printf("index %s: %s\n", name, plan[i].existed ? "dropped" : "dropped already");
 		else
 			(void) printf(
@@ -182,17 +189,45 @@ static relmq_code add_repairs(relmq__db *db, bool as_sql, relmq__buf *sql, relmq
 	return code;
 }
 
+static relmq_code add_indexes(relmq__db *db, const relmq__settings *s, bool as_sql, relmq__buf *sql, relmq__error *err)
+{
+	relmq__buf alter = { 0 };
+	relmq__index_plan plan[RELMQ__INDEXES];
+	relmq_code code = relmq__indexes_plan(db, s, RELMQ__INDEXES_AT_LEAST_NEEDED, plan, &alter, err);
+
+	for (relmq__index i = 0; i < RELMQ__INDEXES && code == RELMQ_OK; i++) {
+		if (changes(&plan[i]) && as_sql)
+			relmq__buf_addf(sql, "\n-- index %s, because %s", relmq__index_name(i), plan[i].reason);
+		else if (changes(&plan[i]))
+			(void) printf("would change: index %s, because %s\n", relmq__index_name(i), plan[i].reason);
+	}
+	if (alter.len > 0)
+		relmq__buf_addf(sql, "\n%s;\n", alter.data);
+
+	if (code == RELMQ_OK && alter.failed)
+		code = relmq__fail_nomem(err);
+	relmq__buf_free(&alter);
+	return code;
+}
+
 static void add_new_database(const relmq__settings *s, relmq__buf *sql)
 {
 	char keys[RELMQ__OUTBOX_KEYS_SIZE];
+	relmq__buf_adds(sql,
+	    "--\n"
+	    "-- Plain use fills two tables: message_outbox has each message until it is sent, and message_inbox has the id\n"
+	    "-- of each handled message. While handlers fail, message_deferred and message_failure get rows too. All other\n"
+	    "-- tables keep a few rows of bookkeeping, or stay empty until their feature is used.\n"
+	    "-- The programs delete old rows themselves. DATABASE.md in the manual describes each table.\n");
+
 	relmq__indexes_of_new_outbox(s, RELMQ__INDEXES_NEEDED, keys);
 	relmq__schema_add_script(sql, keys);
 	relmq__buf_adds(sql, "\n");
 	relmq__migrate_add_records(sql);
 }
 
-static relmq_code add_migrations(
-    relmq__db *db, bool as_sql, relmq__migrated *would, relmq__buf *sql, relmq__error *left, relmq__error *err)
+static relmq_code add_migrations(relmq__db *db, const relmq__settings *s, bool as_sql, relmq__migrated *would,
+    relmq__buf *sql, relmq__error *left, relmq__error *err)
 {
 	relmq_code code = add_repairs(db, as_sql, sql, left, err);
 	if (code == RELMQ_OK)
@@ -201,6 +236,8 @@ static relmq_code add_migrations(
 		code = add_series(db, &relmq__versions, would->versions, sql, err);
 	if (code == RELMQ_OK)
 		code = add_series(db, &relmq__additions, would->additions, sql, err);
+	if (code == RELMQ_OK && would->versions.from >= RELMQ__SCHEMA_BASE)
+		code = add_indexes(db, s, as_sql, sql, err);
 
 	if (would->versions.from == 0)
 		relmq__buf_adds(sql, RELMQ__SQL_MARK_AS_NEW ";\n");
@@ -221,11 +258,14 @@ relmq_code relmq__tables_preview(relmq__db *db, const relmq__settings *s, bool a
 	if (code == RELMQ_OK && is_new)
 		add_new_database(s, &sql);
 	else if (code == RELMQ_OK)
-		code = add_migrations(db, as_sql, &would, &sql, &left, err);
+		code = add_migrations(db, s, as_sql, &would, &sql, &left, err);
 	if (code == RELMQ_OK && sql.failed)
 		code = relmq__fail_nomem(err);
 
-	if (code == RELMQ_OK && as_sql)
+	if (code == RELMQ_OK && as_sql && is_new)
+		(void) printf(
+		    "-- relmq " RELMQ_VERSION ", for a database that has none of its tables yet\n%s", sql.data);
+	else if (code == RELMQ_OK && as_sql)
 		(void) printf("-- relmq " RELMQ_VERSION ", for a database with schema version %d and %d additions\n%s",
 		    would.versions.from, would.additions.from, sql.len > 0 ? sql.data : "-- Nothing is missing.\n");
 	else if (code == RELMQ_OK)
@@ -273,9 +313,9 @@ int relmq__tables_close(
 	} else if (number == ER_DBACCESS_DENIED_ERROR || number == ER_TABLEACCESS_DENIED_ERROR ||
 	    number == ER_COLUMNACCESS_DENIED_ERROR) {
 		relmq__sql_addf(&remedy,
-		    "; have the output of `relmq setup --print sql` run for you, or ask for: "
+		    "; have the output of `relmq setup --print sql`%s run for you, or ask for: "
 		    "GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER, DROP, CREATE VIEW ON %s:name.* TO ",
-		    s->database);
+		    number == ER_DBACCESS_DENIED_ERROR ? " and then of `relmq setup --print grants`" : "", s->database);
 		add_account(&remedy, s);
 	}
 

@@ -15,6 +15,7 @@
 #include "base/loops.h"
 #include "base/minmax.h"
 #include "base/thread.h"
+#include "needs/check.h"
 #include "program/args.h"
 #include "program/program.h"
 #include "records/queues/queue_write.h"
@@ -32,6 +33,7 @@ typedef struct watcher {
 	relmq__alerts *alerts;
 	int64_t written_minute;
 	bool cannot_write, cannot_purge, cannot_count, cannot_audit; /* each failure is logged only once */
+	relmq__error refusal; /* the right that the account lacked at the start; read after the thread has ended */
 } watcher;
 
 /* Deletes old rows of message_action. A missing table is no failure: an installation need not have it. */
@@ -153,10 +155,28 @@ static void check_secrets(const relmq__settings *s, int64_t *passwords_due_ms)
 	relmq__secret_free(relmq__alerts_url_now(&s->alerts));
 }
 
+/* Only the start is refused. A database that is down then, or a right that is revoked later, must not end the program
+ * that sends the alerts. A replica's account need not write. */
+static bool lacks_rights(watcher *w, const relmq__snapshot *s)
+{
+	if (!s->database.known || s->read_only)
+		return false;
+
+	relmq__db db;
+	relmq__error err = {};
+	relmq_code code = relmq__db_open_any(&db, &s->settings->mysql, LOCK_WAIT_S, true, &err);
+	if (code == RELMQ_OK && relmq__rights_check(RELMQ__FOR_SERVE, &db, s->settings, &err) == RELMQ_ESCHEMA)
+		w->refusal = err;
+
+	relmq__db_close(&db);
+	return w->refusal.code != RELMQ_OK;
+}
+
 static void *watch(void *arg)
 {
 	watcher *w = arg;
 	int64_t passwords_due_ms = 0;
+	bool is_first = true;
 
 	relmq__loop_begin("watcher");
 	for (int64_t next_ms = 0; relmq__inspector_idle(w->inspector, next_ms);) {
@@ -165,6 +185,13 @@ static void *watch(void *arg)
 		relmq__inspection *in = relmq__inspector_get(w->inspector, 0, INSPECTION_WAIT_MS);
 		if (in == NULL)
 			continue;
+
+		if (is_first && lacks_rights(w, in->snapshot)) {
+			relmq__inspection_release(in);
+			relmq__serve_stop();
+			break;
+		}
+		is_first = false;
 
 		relmq__alerts_note(w->alerts, in->snapshot);
 		check_secrets(w->inspector->settings, &passwords_due_ms);
@@ -210,7 +237,7 @@ static int run_until_stop(relmq__inspector *inspector, relmq__alerts *alerts, re
 	relmq__web_routes_stop(web->arg);
 	relmq__web_stop(web);
 	(void) pthread_join(thread, NULL);
-	return RELMQ__EXIT_OK;
+	return w.refusal.code != RELMQ_OK ? relmq__program_fail("serve: %s", w.refusal.text) : RELMQ__EXIT_OK;
 }
 
 static int serve(relmq__inspector *inspector, int (*start_others)(void), const sigset_t *signals)

@@ -167,7 +167,7 @@ class Running(Case):
         for program, role, filled, count in (("relmq-publisher", "relay", "message_outbox", 0),
                                              ("relmq-consumer", "consumer", "message_inbox", 1)):
             self.sql(f"REVOKE ALL PRIVILEGES, GRANT OPTION FROM {self.name}")
-            for rights, table in grants_by_table(role):
+            for rights, table in grants_by_table(self, role):
                 self.sql(f"GRANT {rights} ON {self.name}.{table} TO {self.name}")
 
             daemon = self.launch(program)

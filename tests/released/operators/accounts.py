@@ -48,7 +48,7 @@ def consumer(uses: frozenset) -> Grants:
     grants += on(DML, "message_inbox message_deferred message_step relmq_layout relmq_lease")
     grants += on(DML, "relmq_process relmq_loss relmq_consumer relmq_consumer_sum message_failure")
     if UPGRADED in uses:
-        grants += on("SELECT", "relmq_binding relmq_binding_guard relmq_retired")
+        grants += on("SELECT", "relmq_binding relmq_binding_guard relmq_retired") + on("INSERT", "message_outbox")
     if UPGRADED in uses and NEW_NAME in uses:
         grants += on("SELECT", "message_saga message_outbox message_parked")
 

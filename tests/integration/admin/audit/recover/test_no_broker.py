@@ -2,7 +2,7 @@
 
 from tests.rig import KILLED
 
-from tests.integration.admin.rights import DML, grants_by_table, grants_without_broker
+from tests.integration.admin.rights import DML, grants_by_table
 from .shop import HANDLER, Shop
 
 EVENTS = [{"exchange": "shop"}]
@@ -108,9 +108,9 @@ class NoBroker(Shop):
         self.call("promtool", "check", "metrics", input=self.get("/metrics").text)
 
     def account(self, role, tables):
-        """Has what the manual lists for the role, and DML on `tables`."""
+        """Has what relmq prints for the role, and DML on `tables`."""
         user = f"{role}_{self.name[-8:]}"
-        grants = grants_by_table(role) + grants_without_broker(role) + [(DML, table) for table in tables]
+        grants = grants_by_table(self, role) + [(DML, table) for table in tables]
         self.sql(f"CREATE USER {user} IDENTIFIED BY '{self.env['RELMQ_MYSQL_PASSWORD']}'")
         self.addCleanup(self.sql, f"DROP USER {user}")
         self.sql(";".join(f"GRANT {rights} ON {self.name}.{table} TO {user}" for rights, table in grants))

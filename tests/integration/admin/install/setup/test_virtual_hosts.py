@@ -83,7 +83,7 @@ class SecondRelay(TwoHosts):
         self.call("relmq", "migrate")
         self.sql(f"CREATE USER {self.name} IDENTIFIED BY %s", ENV["RELMQ_MYSQL_PASSWORD"])
         self.addCleanup(self.sql, f"DROP USER {self.name}")
-        for rights, table in grants_by_table("relay"):
+        for rights, table in grants_by_table(self, "relay"):
             self.sql(f"GRANT {rights} ON {table} TO {self.name}")
         self.configure(mysql={"user": self.name})
         self.until_logged(self.start("relmq-publisher", config={"rabbitmq": {"vhost": "misspelt"}}), "owns 16")

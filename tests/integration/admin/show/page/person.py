@@ -4,7 +4,6 @@ import base64
 import http.client
 import http.server
 import re
-import shlex
 import threading
 import urllib.parse
 
@@ -12,8 +11,8 @@ import pika
 from selenium.webdriver import ActionChains, Keys
 from selenium.webdriver.common.by import By
 
+from tests.integration.admin.rights import grants_by_table
 from tests.rig import ENV, SOON_S, manage, stack, until
-from tests.support import manual
 
 from .browser import SCREENS
 
@@ -50,16 +49,16 @@ class Shop:
         self.accounts = self.create_accounts()
 
     def create_accounts(self):
-        """relmq serve gets only the rights that the manual names."""
+        """relmq serve gets only the rights on tables that relmq prints."""
         system, user = self.system, "relmq_serve"
-        grants = manual.section("docs/reference/RIGHTS.md", "Grant the rights for actions")
+        grants = grants_by_table(system, "serve", config=self.sections | {"serve": {"actions": True}})
         system.sql(f"CREATE USER IF NOT EXISTS {user} IDENTIFIED BY '{ENV['RELMQ_MYSQL_PASSWORD']}';" +
-                   "".join(re.findall("GRANT .*;", grants)).replace("shop.", system.name + "."))
+                   "".join(f"GRANT {rights} ON {table} TO {user};" for rights, table in grants))
         system.addCleanup(system.sql, f"DROP USER {user}")
         manage("PUT", f"users/{user}", {"password": ENV["RELMQ_AMQP_PASSWORD"], "tags": ""})
         system.addCleanup(manage, "DELETE", f"users/{user}")
-        rights = re.search("-p shop relmq_serve (.*)", grants)[1].replace("^orders", "^(order|mail|stock)")
-        stack("ctl", "set_permissions", "-p", system.name, user, *shlex.split(rights))
+        queues = "^(order|mail|stock)"
+        stack("ctl", "set_permissions", "-p", system.name, user, queues, r"^amq\.default$", queues)
         return {"mysql": {"user": user}, "rabbitmq": {"user": user}}
 
     def serve(self, **keys):

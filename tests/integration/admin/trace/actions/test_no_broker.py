@@ -1,11 +1,9 @@
-"""The cases of test_parked and test_rows with "broker": "none", and the rights that the manual names for that."""
+"""The cases of test_parked and test_rows with "broker": "none", and the rights that relmq prints for that."""
 
-import re
-
+from tests.integration.admin.rights import grants_by_table
 from tests.integration.dlx.parking import CONFIG
 from tests.integration.dlx.rows import NoBroker
 from tests.rig import quick
-from tests.support import manual
 
 from . import test_parked, test_rows
 from .actions import Actions
@@ -31,9 +29,10 @@ class Parked(test_parked.Cases, NoBroker, Actions):
         self.assertIn("go through RabbitMQ", self.ask("preview", kind="replay", queue="orders")["error"])
         self.assertEqual((self.take(), self.parked()), ([], ["a"]))
 
-    def test_the_rights_of_the_manual_are_enough(self):
-        grants = manual.section("docs/reference/RIGHTS.md", "Grant the rights for actions")
-        config = self.account(*re.findall("GRANT (.*) TO", grants.replace("shop.", self.name + ".")))
+    def test_the_printed_rights_are_enough(self):
+        grants = grants_by_table(self, "serve", config=CONFIG | {"serve": {"actions": True}},
+                                 env={"RELMQ_SERVE_PASSWORD": self.page_password})
+        config = self.account(*(f"{rights} ON {table}" for rights, table in grants))
         for _ in "the first replay", "and a copy of it":
             self.put("a")
             answer = self.answers(self.begin(self.replay_all(), config=config))[0]

@@ -1,0 +1,1 @@
+relmq_python_test(integration.handover_grants test_grants SERVERS TIMEOUT 1200)
