@@ -9,7 +9,7 @@ TABLES_PAGE = "common/schema/TABLES.md"
 # A word such as UPDATE in these files begins no write of relmq's tables: they read other people's SQL, speak HTTP, or
 # mark the rows of an adopted table.
 WRITES_NOTHING = ("common/sql/", "common/schema/ddl.c", "common/schema/fit.c", "consumer/handlers/sql/", "common/http/",
-                  "admin/adopt/sent.c", "common/needs/check.c")
+                  "admin/adopt/sent.c", "common/needs/")
 KNOWS_NO_TABLE = "common/db/"  # writes the table that its caller names
 # Files that only print a statement, and its table.
 PRINTS = {"admin/trace/timeline/": "message_parked", "admin/adopt/print.c": "message_outbox"}

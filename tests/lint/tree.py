@@ -63,7 +63,8 @@ LAYERS = ["include", "common/base", "common/json", "common/settings", "common/ht
           *(f"admin/adopt/{part}" for part in ("adopt", "session", "table", "expression", "mapping", "sent",
                                                "receivers", "questions", "record", "triggers", "renamed", "takeover",
                                                "reading", "print")),
-          "admin/adopt", "admin/install/erase", "admin/install/remove", "admin/install/handover", "admin/install/setup", "admin/install/init",
+          "admin/adopt", "admin/install/erase", "admin/install/remove", "admin/install/handover",
+          "admin/install/setup", "admin/install/init",
           "admin/install", "admin/develop/trying", "admin/develop/idle", "admin/usage", "admin", "examples", "tests"]
 # A program's parts are its own. These are the only headers of a program that another program may include.
 PROGRAMS = ("publisher/", "dlx/", "consumer/", "admin/")

@@ -215,10 +215,10 @@ static void add_new_database(const relmq__settings *s, relmq__buf *sql)
 	char keys[RELMQ__OUTBOX_KEYS_SIZE];
 	relmq__buf_adds(sql,
 	    "--\n"
-	    "-- Plain use fills two tables: message_outbox has each message until it is sent, and message_inbox has the id\n"
-	    "-- of each handled message. While handlers fail, message_deferred and message_failure get rows too. All other\n"
-	    "-- tables keep a few rows of bookkeeping, or stay empty until their feature is used.\n"
-	    "-- The programs delete old rows themselves. DATABASE.md in the manual describes each table.\n");
+	    "-- Plain use fills two tables: message_outbox has each message until it is sent, and message_inbox has\n"
+	    "-- the id of each handled message. While handlers fail, message_deferred and message_failure get rows\n"
+	    "-- too. All other tables keep a few rows of bookkeeping, or stay empty until their feature is used.\n"
+	    "-- The programs delete old rows themselves. The manual describes each table: The tables, for a DBA.\n");
 
 	relmq__indexes_of_new_outbox(s, RELMQ__INDEXES_NEEDED, keys);
 	relmq__schema_add_script(sql, keys);
