@@ -176,6 +176,15 @@ relmq_code relmq__queue_unbind(
 	return ok ? RELMQ_OK : refused(c, "a binding of queue", queue, err);
 }
 
+relmq_code relmq__default_exchange_try(relmq__conn *c, const char *source, relmq__error *err)
+{
+	relmq__conn_begin(c);
+	bool ok = amqp_exchange_unbind(c->state, RELMQ__CHANNEL, amqp_cstring_bytes("amq.default"),
+	              amqp_cstring_bytes(source), amqp_empty_bytes, amqp_empty_table) != NULL;
+	relmq__conn_end(c);
+	return ok ? RELMQ_OK : refused(c, "exchange", "amq.default", err);
+}
+
 bool relmq__key_is_pattern(const char *key)
 {
 	for (const char *at = key; (at = strpbrk(at, "*#")) != NULL; at++) {

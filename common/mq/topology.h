@@ -4,6 +4,11 @@
 
 #include "mq/connection.h"
 
+#define RELMQ__PATTERN_SIGNS "\\.^$|?*+()[]{}" /* in the pattern of a policy or permission, each needs a backslash */
+
+/** What to do about a missing permission or tag. A bare set_permissions would replace the account's other patterns. */
+#define RELMQ__PERMISSIONS_REMEDY "have the broker's administrator run what `relmq setup --print broker` prints"
+
 /* 0 messages with 0 consumers can mean "not known": a quorum queue answers so when it has no leader, or when the leader
  * takes over 250 ms. Messages that a consumer holds are not in `ready`. relmq__parking_count() verifies such an
  * answer. */
@@ -59,6 +64,9 @@ bool relmq__exchange_is_reserved(const char *exchange);
     relmq__conn *c, const char *queue, const char *exchange, const char *key, relmq__error *err);
 [[nodiscard]] relmq_code relmq__queue_unbind(
     relmq__conn *c, const char *queue, const char *exchange, const char *key, relmq__error *err);
+/** Asks for write on the default exchange, and for read on the exchange `source`, by removing a binding that cannot
+ *  exist. A publish would ask too, but blocks during an alarm. @retval RELMQ_EBROKER native 403: one is missing */
+[[nodiscard]] relmq_code relmq__default_exchange_try(relmq__conn *c, const char *source, relmq__error *err);
 /** Has a binding's routing key the word * or #? */
 bool relmq__key_is_pattern(const char *key);
 /** Makes the bindings of a configured queue, and a topic exchange for each exchange that is missing. `err` is required.

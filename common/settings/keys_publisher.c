@@ -27,8 +27,13 @@ static const relmq__config_key unroutable_keys[] = {
 };
 
 static const relmq__config_key delay_item = { .type = RELMQ__CONFIG_DURATION, .min = 1, .max = 30 * DAY };
+static const relmq__config_key exchange_item = { .type = RELMQ__CONFIG_STRING, .min = 1, .max = 255 };
 
 const relmq__config_key relmq__publisher_keys[] = {
+	{ "exchanges", LIST(publisher_settings, exchanges, char **, exchange_count), .max = 256, .sub = &exchange_item,
+	    .help =
+	        "The exchanges that the service's rows name. relmq setup creates a missing one as a topic exchange, "
+	        "and relmq setup --print broker lets the relay write to them" },
 	{ "window", INT(publisher_settings, window), .fallback = "1000", .min = 1, .max = 65535,
 	    .help = "Maximum number of messages in flight (sent, but not yet confirmed) on each connection. A "
 	            "slow destination gets its own connection, with half this window" },

@@ -81,8 +81,8 @@ const relmq__config_key relmq__rabbitmq_keys[] = {
 	            "random node, and tries the next when a connection fails" },
 	{ "vhost", TEXT(rabbitmq_settings, vhost), .fallback = "/", .min = 1, .max = 255,
 	    .help = "Name of the virtual host, without percent-encoding" },
-	{ "user", TEXT(rabbitmq_settings, user), .fallback = "relmq", .min = 1, .max = 255,
-	    .help = "Name of the account" },
+	{ "user", TEXT(rabbitmq_settings, user), UNSET(rabbitmq_settings, user), .fallback = "relmq", .min = 1,
+	    .max = 255, .help = "Name of the account" },
 	{ "password_file", FILE_AT(rabbitmq_settings, password_file), .fallback = "",
 	    .help = "File whose first line is the password; empty: the environment variable RELMQ_RABBITMQ_PASSWORD, "
 	            "else the credential relmq.rabbitmq-password" },

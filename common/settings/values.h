@@ -43,6 +43,7 @@ typedef struct relmq__mysql_settings {
 
 typedef struct relmq__rabbitmq_settings {
 	char *host, *vhost, *user;
+	bool user_unset;
 	char **hosts; /* instead of host: see settings/hosts.h */
 	size_t host_count;
 	char *password_file;        /* or the environment: RELMQ_RABBITMQ_PASSWORD */
@@ -98,6 +99,8 @@ typedef struct relmq__publisher_settings {
 	int64_t breaker_pause_ms, breaker_pause_max_ms;
 	int64_t stats_interval_ms; /* 0: no statistics in the log */
 	relmq__unroutable_settings unroutable;
+	char **exchanges;
+	size_t exchange_count;
 } relmq__publisher_settings;
 
 typedef enum relmq__missing { RELMQ__MISSING_NULL = 0, RELMQ__MISSING_REJECT } relmq__missing;

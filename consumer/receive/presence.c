@@ -82,8 +82,12 @@ static bool check_arguments(const relmq__presence *p, relmq__work_queue *q, relm
 	bool all = q->dlx->consumers == RELMQ__CONSUMERS_ALL && q->dlx->work_queue == RELMQ__QUEUE_OWN;
 
 	relmq_code code = relmq__ladder_compare_parking(c, q->dlx, &err);
-	if (code != RELMQ_OK && err.native == AMQP_ACCESS_REFUSED)
+	if (code != RELMQ_OK && err.native == AMQP_ACCESS_REFUSED) {
+		if (!p->has_compared)
+			LOG_WARN(
+			    subject, "the queues' arguments are not checked: %s; " RELMQ__PERMISSIONS_REMEDY, err.text);
 		return true; /* the other declarations would be refused, too */
+	}
 	note_difference(RELMQ__FALLBACK_LADDER_ARGUMENTS, q, code, &err, "what is parked may be lost there");
 	bool is_as_expected = code == RELMQ_OK;
 
@@ -103,6 +107,16 @@ static bool check_arguments(const relmq__presence *p, relmq__work_queue *q, relm
 	return is_as_expected;
 }
 
+/* Otherwise the first message that must be parked would find out. The broker shows its other refusals at once. */
+static void check_right_to_park(const relmq__presence *p, size_t queue, relmq__conn *c)
+{
+	relmq__error err = {};
+	relmq_code code = relmq__default_exchange_try(c, p->queues[queue].settings->queue, &err);
+
+	if (code != RELMQ_OK && err.native == AMQP_ACCESS_REFUSED)
+		LOG_WARN(subject, "no message can be parked in the broker: %s; " RELMQ__PERMISSIONS_REMEDY, err.text);
+}
+
 /* A queue gets other arguments only by being deleted, which ends its subscription. So each new connection compares
  * again. A parking queue can be replaced unnoticed, so one that differs is also compared every minute. */
 static void check_all_arguments(relmq__presence *p, size_t first, size_t end)
@@ -119,6 +133,9 @@ static void check_all_arguments(relmq__presence *p, size_t first, size_t end)
 		if (!is_settled)
 			review_later(p);
 	}
+
+	if (!p->has_compared && conn.state != NULL)
+		check_right_to_park(p, first, &conn);
 
 	p->has_compared = true;
 	relmq__conn_close(&conn, code == RELMQ_OK);

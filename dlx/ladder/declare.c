@@ -168,10 +168,7 @@ static relmq_code explain(relmq__conn *c, const relmq__dlx_queue *q, const part 
 	if (a->partition && differs)
 		return REFUSE(RELMQ_ECONFIG, RELMQ__NO_PARTITION, a->name);
 	if (a->partition && err->native == AMQP_ACCESS_REFUSED)
-		return REFUSE(err->code,
-		    "403 ACCESS_REFUSED for partition %s: give the account the rights configure and read, as "
-		    "%s --config does",
-		    a->name, relmq__shipped("rabbit-policies/provision.sh").path);
+		return REFUSE(err->code, "403 ACCESS_REFUSED for partition %s: " RELMQ__PERMISSIONS_REMEDY, a->name);
 
 	if (!differs || strcmp(a->name, q->queue) != 0)
 		return err->code;

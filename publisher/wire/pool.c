@@ -2,6 +2,8 @@
 #include "publisher/wire/pool.h"
 
 #include <poll.h>
+#include <stdio.h>
+#include <string.h>
 
 #include "base/clock.h"
 #include "base/contact.h"
@@ -10,6 +12,7 @@
 #include "base/loops.h"
 #include "base/minmax.h"
 #include "base/thread.h"
+#include "mq/topology.h"
 #include "records/message/sequence.h"
 
 enum {
@@ -70,6 +73,18 @@ static bool is_fast(const relmq__link *l, const relmq__item *item)
 	    l->answers * RELMQ__LATE_MS >= l->sender.max_count * (size_t) (relmq__now_ms() - l->since_ms + 1);
 }
 
+/* Replaces the broker's text, which would push the remedy out of the reason. Only that text tells a missing permission
+ * from a topic permission or an internal exchange; those keep it. */
+static void explain_denial(relmq__item *item)
+{
+	bool is_denied = item->refusal == RELMQ__REFUSED_CHANNEL && item->code == AMQP_ACCESS_REFUSED;
+	if (!is_denied || item->exchange.len == 0 || strstr(item->reason, "access to exchange") == NULL)
+		return;
+
+	(void) snprintf(item->reason, sizeof(item->reason), "%s",
+	    "403 ACCESS_REFUSED: the account may not write to the exchange: name it in publisher.exchanges, and " RELMQ__PERMISSIONS_REMEDY);
+}
+
 static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 {
 	relmq__link *l = arg;
@@ -80,6 +95,8 @@ static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)
 		relmq__outage_over(&p->outage);
 	if (outcome == RELMQ__REFUSED && item->refusal == RELMQ__REFUSED_NACK)
 		note_nack(l);
+	if (outcome == RELMQ__REFUSED)
+		explain_denial(item);
 
 	l->answers += relmq__is_answer(item, outcome);
 	row->fast = is_fast(l, item);

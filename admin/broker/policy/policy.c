@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/minmax.h"
 #include "http/management.h"
+#include "mq/topology.h"
 #include "settings/settings.h"
 
 enum { HOUR_MS = 3'600'000, TIMEOUT_MAX_MS = 24 * 24 * HOUR_MS };
@@ -50,10 +51,9 @@ bool relmq__policy_holds_keys(const relmq__settings *s, const char *queue)
 	return q != NULL && q->on_retry == RELMQ__RETRY_HOLD_KEY;
 }
 
-/* How long a message may stay unacknowledged; 0: the broker's own limit will do. In the worst case all prefetched
- * messages of all queues wait for one worker, each takes its whole handler_timeout, and a pause of an hour for
- * Retry-After comes first. */
-static int64_t unacked_ms(const relmq__settings *s, const relmq__dlx_queue *q)
+/* In the worst case all prefetched messages of all queues wait for one worker, each takes its whole handler_timeout,
+ * and a pause of an hour for Retry-After comes first. */
+int64_t relmq__policy_unacked_ms(const relmq__settings *s, const relmq__dlx_queue *q)
 {
 	const relmq__consumer_settings *c = &s->consumer;
 	int64_t sum = 0, prefetch = 0;
@@ -148,7 +148,7 @@ static bool put_file_keys(json_t *definition, json_t *keys, const relmq__cluster
 /* An existing consumer-timeout stays if it is longer than the longest handler_timeout. */
 static bool put_timeout(json_t *definition, const relmq__settings *s, const relmq__dlx_queue *q, unsigned version)
 {
-	int64_t timeout_ms = unacked_ms(s, q);
+	int64_t timeout_ms = relmq__policy_unacked_ms(s, q);
 	bool stays = version < RELMQ__RABBITMQ_3_12 || timeout_ms == 0 ||
 	    json_integer_value(json_object_get(definition, "consumer-timeout")) > relmq__policy_handler_ms(s);
 	return stays || put(definition, "consumer-timeout", true, json_integer(timeout_ms));

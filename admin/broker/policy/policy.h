@@ -10,8 +10,6 @@
 
 enum { RELMQ__POLICY_PRIORITY = 100, RELMQ__RABBITMQ_3_12 = 31200, RELMQ__RABBITMQ_4_3 = 40300 };
 
-#define RELMQ__PATTERN_SIGNS "\\.^$|?*+()[]{}" /* in a pattern, each needs a backslash */
-
 typedef struct relmq__cluster {
 	unsigned version;             /* as relmq__conn_version() */
 	size_t nodes;                 /* 0: not known */
@@ -40,6 +38,8 @@ bool relmq__policy_key_exists(const json_t *key, unsigned version);
 /** The longest `handler_timeout` of the external handlers, or 0. */
 int64_t relmq__policy_handler_ms(const relmq__settings *s);
 bool relmq__policy_holds_keys(const relmq__settings *s, const char *queue);
+/** How long a message of the queue may stay unacknowledged; 0: the broker's own limit will do. */
+int64_t relmq__policy_unacked_ms(const relmq__settings *s, const relmq__dlx_queue *q);
 
 typedef enum relmq__fit { RELMQ__FITS_NOT, RELMQ__FITS_PERHAPS, RELMQ__FITS } relmq__fit;
 
@@ -50,6 +50,11 @@ relmq__fit relmq__policy_fits(const json_t *policy, const char *queue);
 long long relmq__policy_priority(const json_t *policy);
 /** Appends a value as JSON, or "not set". */
 void relmq__add_value(relmq__buf *out, const json_t *value);
+
+/* --- plan.c ---------------------------------------------------------------------------------- */
+
+/** `relmq setup --print plan`. Returns the exit status. */
+int relmq__policy_print_plan(const relmq__settings *s);
 
 /* --- nodes.c --------------------------------------------------------------------------------- */
 

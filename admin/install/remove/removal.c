@@ -9,6 +9,7 @@
 #include "base/error.h"
 #include "base/failpoint.h"
 #include "program/program.h"
+#include "program/proposal.h"
 #include "records/homes/home.h"
 #include "records/losses/loss.h"
 #include "records/queues/queue_write.h"
@@ -133,6 +134,16 @@ static relmq_code remove_policy(relmq__remover *r, const json_t *policies, const
 	relmq_code code = r->changes ? relmq__management_ask(&r->api, request, NULL, &r->err) : RELMQ_OK;
 	if (code == RELMQ_OK)
 		relmq__remover_say(r, "policy", name);
+
+	/* A service's account has no tag policymaker, and a policy without its queue does no harm. */
+	if (code != RELMQ_OK && r->err.native == RELMQ__HTTP_UNAUTHORIZED) {
+		(void) fflush(stdout);
+		(void) relmq__program_fail(
+		    "warning: the account may not remove a policy; the broker's administrator can: "
+		    "rabbitmqctl clear_policy -p %s %s",
+		    relmq__shell_quoted(r->settings->rabbitmq.vhost).text, relmq__shell_quoted(name).text);
+		return RELMQ_OK;
+	}
 	return code;
 }
 

@@ -1,4 +1,4 @@
-/* admin/install/setup/bindings.c - binds the work queues to their exchanges, and removes bindings for --prune.
+/* admin/install/setup/bindings.c - creates the exchanges, binds the queues, and removes bindings for --prune.
  *
  * A binding's row is written before the binding, and deleted after it, so a kill leaves no binding that relmq has
  * forgotten. New bindings come before removals, so an event that fits an old and a new pattern is never unbound. */
@@ -8,6 +8,7 @@
 #include "admin/install/setup/broker.h"
 #include "base/failpoint.h"
 #include "program/program.h"
+#include "program/proposal.h"
 
 /* How an exchange that exists routes. A dry run declares nothing, so without the management API it may not know. */
 static relmq__exchange_kind kind_of(relmq__setup *setup, const char *exchange)
@@ -86,29 +87,63 @@ static bool write_row(relmq__setup *setup, relmq__queue_binding *b, bool guards)
 	return relmq__setup_rows_written(code, "the bindings' rows", &err);
 }
 
-/* Declares the binding's exchange if it is missing. Only the first binding to an exchange does so, or a dry run would
- * announce the exchange again for each. */
-static bool add_exchange(relmq__setup *setup, const relmq__queue_binding *b)
+static bool add_exchange(relmq__setup *setup, const char *exchange)
 {
 	relmq__error err = {};
 
-	for (const relmq__queue_binding *before = setup->bindings.all; before < b; before++)
-		if (before->configured && strcmp(before->exchange, b->exchange) == 0)
-			return true;
-
-	if (relmq__exchange_inspect(&setup->conn, b->exchange, &err) == RELMQ_OK)
+	if (relmq__exchange_inspect(&setup->conn, exchange, &err) == RELMQ_OK)
 		return true;
 	if (err.native != AMQP_NOT_FOUND)
 		return relmq__setup_fail_amqp(setup, true, &err);
 
 	relmq_code code = RELMQ_OK;
 	if (!setup->dry_run)
-		code = relmq__exchange_declare(&setup->conn, b->exchange, "topic", &err);
+		code = relmq__exchange_declare(&setup->conn, exchange, "topic", &err);
 	if (code != RELMQ_OK)
 		return relmq__setup_fail_amqp(setup, true, &err);
 
-	relmq__setup_say(setup, true, "exchange", b->exchange, "created");
+	relmq__setup_say(setup, true, "exchange", exchange, "created");
 	return true;
+}
+
+bool relmq__setup_exchanges(relmq__setup *setup)
+{
+	const relmq__publisher_settings *p = &setup->settings->publisher;
+
+	for (size_t i = 0; i < p->exchange_count; i++) {
+		const char *exchange = p->exchanges[i];
+		if (strcmp(exchange, "amq.default") == 0)
+			continue;
+
+		relmq__error err = {};
+		if (relmq__exchange_is_reserved(exchange)) {
+			relmq_code code = relmq__exchange_inspect(&setup->conn, exchange, &err);
+			if (code == RELMQ_OK || err.native != AMQP_NOT_FOUND)
+				continue;
+			(void) relmq__program_fail("setup: publisher.exchanges: RabbitMQ keeps names with \"amq.\" for "
+			                           "itself, and has no %s: choose another name",
+			    relmq__shell_quoted(exchange).text);
+			return false;
+		}
+
+		if (!add_exchange(setup, exchange))
+			return false;
+	}
+	return true;
+}
+
+/* Has an earlier step seen to the binding's exchange? A dry run would otherwise announce it again. */
+static bool has_exchange(const relmq__setup *setup, const relmq__queue_binding *b)
+{
+	const relmq__publisher_settings *p = &setup->settings->publisher;
+
+	for (size_t i = 0; i < p->exchange_count; i++)
+		if (strcmp(p->exchanges[i], b->exchange) == 0)
+			return true;
+	for (const relmq__queue_binding *before = setup->bindings.all; before < b; before++)
+		if (before->configured && strcmp(before->exchange, b->exchange) == 0)
+			return true;
+	return false;
 }
 
 /* Finds out whether the binding exists. Without the management API only its row tells, so the caller binds again, which
@@ -227,13 +262,14 @@ static bool note_exchange(relmq__setup *setup, const relmq__queue_binding *b)
 bool relmq__setup_bindings(relmq__setup *setup)
 {
 	relmq__queue_binding *all = setup->bindings.all;
-	bool ok = true;
+	bool ok = relmq__setup_exchanges(setup);
 
 	for (size_t i = 0; ok && i < setup->bindings.count; i++) {
 		if (!is_wanted(setup, &all[i]))
 			continue;
 
-		ok = add_exchange(setup, &all[i]);
+		if (!has_exchange(setup, &all[i]))
+			ok = add_exchange(setup, all[i].exchange);
 		if (ok)
 			ok = add_binding(setup, &all[i]);
 	}

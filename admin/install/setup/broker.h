@@ -101,6 +101,8 @@ bool relmq__setup_record_homes(relmq__setup *setup);
 
 /** Changes nothing. False: a binding cannot work. */
 bool relmq__setup_check_bindings(relmq__setup *setup);
+/** Creates those of `publisher.exchanges` that are missing. relmq__setup_bindings() begins with that. */
+bool relmq__setup_exchanges(relmq__setup *setup);
 bool relmq__setup_bindings(relmq__setup *setup);
 
 /* --- prune.c --------------------------------------------------------------------------------- */

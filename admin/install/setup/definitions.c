@@ -1,8 +1,7 @@
 /* admin/install/setup/definitions.c - writes what `relmq setup` would make on the broker as a file for RabbitMQ's
  * import. */
-#include <string.h>
-
 #include "admin/install/setup/broker.h"
+#include "needs/broker.h"
 #include "program/program.h"
 #include "json/text.h"
 #include "json/write.h"
@@ -37,25 +36,18 @@ static void add_queue(const char *vhost, const relmq__ladder_part *part, relmq__
 	relmq__json_end_object(out);
 }
 
-static bool is_first(const relmq__bindings *bindings, const relmq__queue_binding *b)
-{
-	for (const relmq__queue_binding *before = bindings->all; before < b; before++)
-		if (strcmp(before->exchange, b->exchange) == 0)
-			return false;
-	return true;
-}
-
 /* The exchanges are written as topic exchanges; an import leaves an existing exchange as it is. */
-static void add_exchanges(const char *vhost, const relmq__bindings *bindings, relmq__buf *out)
+static void add_exchanges(const relmq__settings *s, relmq__buf *out)
 {
 	relmq__json_array(out, "exchanges");
-	for (const relmq__queue_binding *b = bindings->all; b < bindings->all + bindings->count; b++) {
-		if (!is_first(bindings, b) || relmq__exchange_is_reserved(b->exchange))
+	for (size_t i = 0; relmq__own_exchange(s, i) != NULL; i++) {
+		const char *exchange = relmq__own_exchange(s, i);
+		if (relmq__exchange_is_reserved(exchange))
 			continue;
 
 		relmq__json_object(out, NULL);
-		relmq__json_string(out, "vhost", vhost);
-		relmq__json_string(out, "name", b->exchange);
+		relmq__json_string(out, "vhost", s->rabbitmq.vhost);
+		relmq__json_string(out, "name", exchange);
 		relmq__json_string(out, "type", "topic");
 		relmq__json_bool(out, "durable", true);
 		relmq__json_bool(out, "auto_delete", false);
@@ -115,10 +107,10 @@ bool relmq__setup_print_definitions(relmq__setup *setup, bool with_vhost)
 
 	if (relmq__bindings_read(NULL, s, &setup->bindings, NULL) != RELMQ_OK)
 		out.failed = true;
-	if (setup->bindings.count > 0) {
-		add_exchanges(s->rabbitmq.vhost, &setup->bindings, &out);
+	if (relmq__own_exchange(s, 0) != NULL)
+		add_exchanges(s, &out);
+	if (setup->bindings.count > 0)
 		add_bindings(s->rabbitmq.vhost, &setup->bindings, &out);
-	}
 	relmq__json_end_object(&out);
 
 	bool ok = !out.failed;

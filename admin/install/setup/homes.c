@@ -21,8 +21,8 @@ static bool is_tolerable(relmq__setup *setup, const char *queue, const relmq__er
 	if (!relmq__home_is_denied(&setup->db, err) || setup->wish != RELMQ__HOME_KEEP)
 		return relmq__setup_fail_amqp(setup, true, err);
 	warn(queue,
-	    "is not guarded against other databases: the account must configure, write and read ^QUEUE" RELMQ__HOME_PATTERN
-	    ", and update relmq_layout: ",
+	    err->code == RELMQ_EDB ? "is not guarded against other databases: the account must update relmq_layout: "
+	                           : "is not guarded against other databases: " RELMQ__PERMISSIONS_REMEDY ": ",
 	    err->text);
 	return true;
 }

@@ -4,6 +4,7 @@
 #include "admin/install/setup/broker.h"
 #include "admin/shell.h"
 #include "base/log.h"
+#include "needs/needs.h"
 
 static void add_word(relmq__buf *out, const char *word)
 {
@@ -22,73 +23,14 @@ static bool fail(const relmq__error *err, relmq__buf *remedy)
 	return false;
 }
 
-static void add_literal(relmq__buf *pattern, const char *before, const char *name)
+/* Without --each-program, the script would give the account of one program the permissions of all. */
+static void add_script(const relmq__setup *setup, relmq__buf *remedy)
 {
-	relmq__buf_adds(pattern, before);
-	for (const char *at = name; *at != '\0'; at++)
-		relmq__buf_addf(pattern, strchr(RELMQ__PATTERN_SIGNS, *at) != NULL ? "\\%c" : "%c", *at);
-}
+	const char *dash = strrchr(setup->settings->rabbitmq.user, '-');
 
-static bool is_own(const relmq__queue_binding *b)
-{
-	return b->configured || b->dropped;
-}
-
-/* Adds the bindings' exchanges to a pattern of permissions: a binding needs read on its exchange, and the relay needs
- * write on it. True: one was added. */
-static bool add_exchanges(const relmq__bindings *bindings, relmq__buf *pattern)
-{
-	size_t len = pattern->len;
-
-	for (size_t i = 0; i < bindings->count; i++) {
-		const relmq__queue_binding *b = &bindings->all[i];
-		bool is_new = is_own(b);
-		for (const relmq__queue_binding *before = bindings->all; before < b; before++)
-			is_new = is_new && !(is_own(before) && strcmp(before->exchange, b->exchange) == 0);
-		if (!is_new)
-			continue;
-
-		add_literal(pattern, "|^", b->exchange);
-		relmq__buf_adds(pattern, "$");
-	}
-
-	return pattern->len > len;
-}
-
-static void add_homes(const relmq__consumer_settings *c, relmq__buf *pattern)
-{
-	for (size_t i = 0; i < c->queue_count; i++)
-		add_literal(pattern, i == 0 ? "|^(" : "|", c->queues[i].queue);
-	relmq__buf_adds(pattern, c->queue_count > 0 ? ")" RELMQ__HOME_PATTERN : "");
-}
-
-static void add_permissions(const relmq__setup *setup, relmq__buf *remedy)
-{
-	const relmq__settings *s = setup->settings;
-	relmq__buf names = { 0 }, written = { 0 };
-	bool partitions = false;
-
-	for (size_t i = 0; i < s->dlx.queue_count; i++) {
-		partitions = partitions || s->dlx.queues[i].partitions > 1;
-		add_literal(&names, i == 0 ? "^(" : "|", s->dlx.queues[i].queue);
-	}
-	relmq__buf_addf(&names, ")(\\.retry\\..+|\\.parked%s)?$", partitions ? "|\\.p[0-9]+" : "");
-
-	relmq__buf_adds(&written, "^amq\\.default$");
-	if (add_exchanges(&setup->bindings, &names) && !names.failed)
-		relmq__buf_addf(&written, "|%s", names.data);
-	add_homes(&s->consumer, &names);
-	add_homes(&s->consumer, &written);
-
-	relmq__buf_adds(remedy, "; the account needs at least: rabbitmqctl set_permissions -p");
-	add_word(remedy, s->rabbitmq.vhost);
-	add_word(remedy, s->rabbitmq.user);
-	add_word(remedy, names.failed ? ".*" : names.data);
-	add_word(remedy, written.failed ? ".*" : written.data);
-	add_word(remedy, names.failed ? ".*" : names.data);
-
-	relmq__buf_free(&names);
-	relmq__buf_free(&written);
+	relmq__proposal_sentence(remedy, "; " RELMQ__PERMISSIONS_REMEDY);
+	if (dash != NULL && strcmp(dash + 1, relmq__needer_name(RELMQ__FOR_ADMIN)) == 0)
+		relmq__buf_adds(remedy, " with --each-program");
 }
 
 /* `logged_in` is needed because a refused login and a refused queue have the same AMQP code, 403. */
@@ -105,9 +47,9 @@ bool relmq__setup_fail_amqp(const relmq__setup *setup, bool logged_in, const rel
 	if (relmq__conn_at_limit(err))
 		relmq__buf_adds(&remedy, "; for the limits, see rabbitmqctl list_vhost_limits and list_user_limits");
 	if (!logged_in && err->native == AMQP_NOT_ALLOWED) /* also the code for a missing virtual host */
-		relmq__buf_adds(&remedy, "; if the virtual host is missing, an administrator must add it");
+		relmq__buf_adds(&remedy, "; the virtual host is missing, or closed to the account");
 	if (err->native == (logged_in ? AMQP_ACCESS_REFUSED : AMQP_NOT_ALLOWED))
-		add_permissions(setup, &remedy);
+		add_script(setup, &remedy);
 
 	return fail(err, &remedy);
 }
@@ -126,10 +68,8 @@ bool relmq__setup_fail_api(relmq__setup *setup, const relmq__error *err)
 	if (err->native != RELMQ__HTTP_UNAUTHORIZED || setup->api.about_oauth)
 		return fail(err, &remedy);
 
-	relmq__buf_addf(&remedy,
-	    "; have the output of `relmq setup --print definitions --rabbitmq %u.%u` imported for you, "
-	    "or ask for: rabbitmqctl set_user_tags",
-	    setup->cluster.version / 10000, setup->cluster.version / 100 % 100);
+	add_script(setup, &remedy);
+	relmq__buf_adds(&remedy, ", or to let setup change policies: rabbitmqctl set_user_tags");
 	add_word(&remedy, setup->settings->rabbitmq.user);
 
 	const relmq__management_request whoami = { .resource = "whoami" };

@@ -12,8 +12,7 @@
 
 enum { RELMQ__PLACE_SIZE = 256 };
 
-#define RELMQ__HOME_PATTERN "\\.relmq-home" /* after a queue's name: what an account must configure, read and write */
-#define RELMQ__HOME_SHARED  "shared"        /* in place of a database's name: any database may consume the queue */
+#define RELMQ__HOME_SHARED "shared" /* in place of a database's name: any database may consume the queue */
 
 typedef enum relmq__home_state {
 	RELMQ__HOME_FREE,   /* the broker names no database, or was not asked */

@@ -28,6 +28,7 @@ LEFT_OUT = {
     r"(consumer|dlx)\.queues(\[\]\.queue)?": "names queues, which the scenes queue/* change",
     r"sagas(\[\]\.(name|queue|undo|done|steps(\[\]\.(command|undo))?))?|.*\.undoes": "would make another saga",
     r"broker|.*\.bindings(\[\]\..*)?": "changes where messages go, which the scenes broker/* and queue/* do",
+    r"publisher\.exchanges": "changes only what setup creates and prints",
     r"publisher\.unroutable\..*": "needs events without a subscriber, which the scenes message/events-* write",
     r".*\.for_each": "needs an array, which the messages lack",
     r".*\.handler\.verdict": "needs a service that answers with a verdict, which ./dev languages has",

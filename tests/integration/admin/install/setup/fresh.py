@@ -1,5 +1,6 @@
 """A virtual host and an account with the tag policymaker for each class; an empty database for each test."""
 
+import json
 import secrets
 import urllib.parse
 
@@ -48,6 +49,10 @@ class Fresh(Case):
         """A script starts Erlang dozens of times."""
         return self.capture(SOURCE / "rabbit-policies" / name, "--config", self.file, *arguments, status=status,
                             env={"RABBITMQCTL": " ".join(ctl or stack_command("ctl"))}, timeout=10 * SOON_S).stdout
+
+    def planned_rights(self):
+        """The permissions that relmq names for the account of `relmq setup`."""
+        return json.loads(self.setup("--print", "plan"))["permissions"]["admin"]
 
     def listed(self, resource):
         """This test's entries, by name."""

@@ -2,10 +2,9 @@
 
 import json
 import re
-import shlex
 import signal
 
-from tests.rig import ALL_RIGHTS, ENV, manage, quick
+from tests.rig import ENV, manage, quick
 
 from .fresh import Fresh
 from .test_no_broker import entry, missing_bindings
@@ -157,9 +156,8 @@ class Bindings(Fresh):
         manage("PUT", f"users/{user}", {"password": ENV["RELMQ_AMQP_PASSWORD"], "tags": "policymaker"})
         self.addCleanup(manage, "DELETE", f"users/{user}")
         self.use("a", "b")
-        self.refused("rabbitmqctl set_permissions")
-        rights = dict(zip(ALL_RIGHTS, shlex.split(re.search("rabbitmqctl .*", self.stderr)[0])[5:]))
-        manage("PUT", f"permissions/{self.vhost}/{user}", rights)
+        self.refused("`relmq setup --print broker")
+        manage("PUT", f"permissions/{self.vhost}/{user}", self.planned_rights())
         self.setup()
         self.use("a")
         self.setup("--prune")

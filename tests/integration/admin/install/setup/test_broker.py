@@ -3,11 +3,9 @@ scripts."""
 
 import http.server
 import json
-import re
-import shlex
 import signal
 
-from tests.rig import ALL_RIGHTS, ENV, manage, quick
+from tests.rig import ENV, manage, quick
 
 from .fresh import Fresh
 
@@ -52,16 +50,14 @@ class Broker(Fresh):
         account = {"password": ENV["RELMQ_AMQP_PASSWORD"], "tags": "monitoring"}
         manage("PUT", f"users/{user}", account)
         self.addCleanup(manage, "DELETE", f"users/{user}")
-        self.refused("rabbitmqctl set_permissions")
-        command = re.search("rabbitmqctl .*", self.stderr)[0]
-        self.assertEqual(shlex.split(command)[2:5], ["-p", self.vhost, user])
-        rights = dict(zip(ALL_RIGHTS, shlex.split(command)[5:]))
+        self.refused("`relmq setup --print broker")
+        rights = self.planned_rights()
         manage("PUT", f"permissions/{self.vhost}/{user}", rights)
         self.refused(f"rabbitmqctl set_user_tags {user} monitoring policymaker\n")
         self.assertEqual(self.state(), ({}, set()))
         manage("PUT", f"users/{user}", account | {"tags": "monitoring,policymaker"})
         manage("PUT", f"permissions/{self.vhost}/{user}", rights | {"configure": "^$"})
-        self.refused(command)
+        self.refused("`relmq setup --print broker")
         manage("PUT", f"permissions/{self.vhost}/{user}", rights)
         self.assertIn("verified", self.setup())
         self.setup(RELMQ_RABBITMQ_PASSWORD="mistyped", status=1)
@@ -95,7 +91,7 @@ class Broker(Fresh):
             self.addCleanup(manage, "DELETE", f"vhost-limits/{self.vhost}/{limit}")
             self.refused("is reached", "list_vhost_limits")
             said = self.stderr + self.capture("relmq-test-declare", status=1).stderr
-            self.assertNotRegex(said, "other arguments|delete|set_permissions")
+            self.assertNotRegex(said, "other arguments|delete|--print broker")
 
     def test_an_address_with_api_and_passwords_with_line_ends(self):
         self.config["rabbitmq"]["management_url"] += "/api/"
