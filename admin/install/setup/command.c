@@ -20,7 +20,7 @@
 enum { RABBITMQ_OLDEST = 31000, PREVIEW_LOCK_WAIT_S = 10 };
 
 /* The choices of --print. */
-typedef enum mode { SET_UP = -1, PRINT_SQL, PRINT_DEFINITIONS, PRINT_GRANTS, PRINT_BROKER } mode;
+typedef enum mode { SET_UP = -1, PRINT_SQL, PRINT_DEFINITIONS, PRINT_GRANTS, PRINT_BROKER, PRINT_PLAN } mode;
 
 /* Parses a version such as "4.1" or "4.1.2" into a number like that of relmq__conn_version(). 0: not valid. */
 static unsigned version_of(const char *text)
@@ -180,7 +180,8 @@ static void print_script_call(const relmq__args *a)
 		relmq__shell_word(&file, config, strlen(config));
 
 	(void) relmq__program_fail(
-	    "setup: policies were neither set nor verified: set rabbitmq.management_url, or run on a "
+	    "setup: policies were neither set nor verified: unless the script of `relmq setup --print broker` has set "
+	    "them, set rabbitmq.management_url, or run on a "
 	    "node of the broker: %s --config %s",
 	    relmq__shell_quoted(relmq__shipped("rabbit-policies/apply.sh").path).text,
 	    file.len > 0 ? file.data : "FILE");
@@ -291,13 +292,22 @@ static bool set_up(relmq__setup *setup, const relmq__args *a)
 	if (s->dlx.queue_count == 0 && !setup->moves_outbox) {
 		if (printf("broker: the configuration names no queue\n") <= 0)
 			return false;
-		return relmq__setup_record_vhost(setup);
+		if (!relmq__setup_record_vhost(setup))
+			return false;
+		if (s->publisher.exchange_count == 0)
+			return true;
+		if (!relmq__setup_connect(setup))
+			return false;
+		return relmq__setup_exchanges(setup);
 	}
 
 	if (!check_and_connect(setup))
 		return false;
-	if (s->dlx.queue_count == 0)
+	if (s->dlx.queue_count == 0) {
+		if (!relmq__setup_exchanges(setup))
+			return false;
 		return relmq__setup_vhost(setup);
+	}
 
 	if (!set_up_queues(setup))
 		return false;
@@ -335,6 +345,8 @@ int relmq__admin_setup(const relmq__settings *s, const relmq__args *a)
 		return print_sql(s, relmq__args_has(a, "--from-nothing"));
 	if (m == PRINT_GRANTS)
 		return relmq__handover_print_grants(s, a);
+	if (m == PRINT_PLAN)
+		return relmq__policy_print_plan(s);
 	if (m == PRINT_BROKER) {
 		const char *version = relmq__args_text(a, "--rabbitmq");
 		return relmq__handover_print_broker(s, a, version != NULL ? version_of(version) : 0);
