@@ -38,7 +38,8 @@ static bool can_verify(const relmq__mysql_settings *m, relmq__hosts *server)
 	return true;
 }
 
-/* `enabled` holds for all servers of a list, so a list with a server on loopback stays without it. */
+/* `enabled` holds for all servers of a list, so a list with a server on loopback stays without it. So does a server
+ * that cannot be verified: "enabled": true would allow it to ask for the password in cleartext (db/cleartext.c). */
 void relmq__init_find_tls(relmq__init *in)
 {
 	relmq__mysql_settings *m = &in->s.mysql;
@@ -47,32 +48,35 @@ void relmq__init_find_tls(relmq__init *in)
 
 	const relmq__servers servers = { m->hosts, m->host_count, m->host, m->port };
 	relmq__hosts each = { 0 };
-	bool verifies = true;
 
 	for (size_t i = 0; i == 0 || i < servers.count; i++) {
 		relmq__hosts_pick(&each, &servers, false);
 		if (relmq__host_is_loopback(each.name))
 			return;
-		if (verifies)
-			verifies = can_verify(m, &each);
 		relmq__hosts_leave(&each);
 	}
 
-	m->tls.enabled = true;
-	m->tls.enabled_unset = false;
-	m->tls.verify = verifies;
 	in->has_found_tls = true;
+	for (size_t i = 0; i == 0 || i < servers.count; i++) {
+		relmq__hosts_pick(&each, &servers, false);
+		if (!can_verify(m, &each))
+			return;
+		relmq__hosts_leave(&each);
+	}
+
+	m->tls.enabled = m->tls.verify = true;
+	m->tls.enabled_unset = false;
 }
 
 static void tell_database(const relmq__init *in)
 {
 	const relmq__tls_settings *t = &in->s.mysql.tls;
 
-	if (in->has_found_tls && t->verify)
+	if (in->has_found_tls && t->enabled)
 		(void) puts("  \"enabled\": true           the database offers TLS, and its certificate is verified");
 	else if (in->has_found_tls)
-		(void) puts("  \"verify\": false           the database offers TLS, but its certificate could not be "
-		            "verified; to verify it, set mysql.tls.ca_file, and remove this key");
+		(void) puts("  no \"tls\"                  relmq uses the database's TLS, but could not verify its "
+		            "certificate; to verify it, set mysql.tls.ca_file");
 	else if (t->enabled_unset)
 		(void) puts("  no \"enabled\"              beyond loopback the database must offer TLS; to verify its "
 		            "certificate, set mysql.tls.enabled to true");

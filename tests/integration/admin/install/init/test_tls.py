@@ -24,9 +24,10 @@ class InitTls(Case):
         self.made = json.loads((self.folder / "made.json").read_text())
         return said
 
-    def test_a_database_with_tls_gets_it(self):
-        self.assertIn("offers TLS, but its certificate could not be verified", self.init(self.url()))
-        self.assertEqual(self.made["mysql"]["tls"], {"enabled": True, "verify": False})
+    def test_a_certificate_that_cannot_be_verified_gets_no_key(self):
+        """With "enabled": true, whoever answers in the server's place could ask for the password in cleartext."""
+        self.assertIn("uses the database's TLS, but could not verify its certificate", self.init(self.url()))
+        self.assertNotIn("tls", self.made["mysql"])
         self.call("relmq", "setup", "--config", "made.json")
 
         self.assertIn("must offer TLS", self.init("--offline", self.url()))
