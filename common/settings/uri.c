@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "base/error.h"
+#include "settings/config.h"
 #include "settings/hosts.h"
 #include "settings/tls.h"
 
@@ -25,7 +26,7 @@ static void free_list(char **list, size_t count)
 static void free_parts(parts *p)
 {
 	char *texts[] = { p->user, p->password, p->host, p->path, p->socket, p->ca_file, p->cert_file, p->key_file,
-		p->server_name, p->query_password };
+		p->server_name, p->query_password, p->query_host, p->query_port, p->query_path, p->query_login };
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
 		if (texts[i] != NULL)
 			explicit_bzero(texts[i], strlen(texts[i]));
@@ -99,6 +100,16 @@ static relmq_code decode(parts *p, const char *part, const char *s, size_t n, ch
 
 static relmq_code parse_user(parts *p, const char *s, size_t n)
 {
+	const char *end = s + n, *at = memchr(s, '@', n), *query = memchr(s, '?', n);
+	if (query != NULL && memchr(query, '=', (size_t) (end - query)) != NULL)
+		return relmq__uri_refuse(
+		    p, "query", "has an @; write @ in a parameter as %40, and ? in a password as %3F");
+	if (at != NULL &&
+	    (memchr(at, ',', (size_t) (end - at)) != NULL || memchr(at, ';', (size_t) (end - at)) != NULL))
+		return relmq__uri_refuse(p, "login",
+		    "has a second @; a list of hosts has its login only once, as in USER:PASSWORD@HOST1,HOST2, and in a "
+		    "password @ is %40");
+
 	const char *colon = memchr(s, ':', n);
 	size_t user = colon != NULL ? (size_t) (colon - s) : n;
 	relmq_code rc = user > 0 ? decode(p, "user", s, user, &p->user) : relmq__uri_refuse(p, "user", "is empty");
@@ -145,7 +156,7 @@ static relmq_code parse_host(parts *p, const char *s, size_t n)
 	if (n > 0 && s[0] == '[')
 		return parse_ipv6(p, s, n);
 
-	if (memchr(s, '(', n) != NULL || memchr(s, '=', n) != NULL)
+	if (strcspn(s, "(=; ") < n)
 		return relmq__uri_refuse(p, "host", "must be NAME or NAME:PORT, with commas between several");
 
 	const char *colon = memchr(s, ':', n);
@@ -191,6 +202,7 @@ static relmq_code parse_hosts(parts *p, const char *s, size_t n)
 	relmq_code rc = p->hosts != NULL ? RELMQ_OK : relmq__fail_nomem(p->err);
 
 	for (size_t at = 0, len; rc == RELMQ_OK && at <= n; at += len + 1) {
+		at += strspn(s + at, " ");
 		len = strcspn(s + at, ",/?#");
 		rc = parse_host(p, s + at, len);
 		if (rc == RELMQ_OK)
@@ -233,37 +245,227 @@ static const char *after_scheme(const parts *p, const char *uri)
 	return fits && !relmq__uri_is_about_tls(driver) ? end + 3 : NULL;
 }
 
-/* The last '@' ends the user part. A bad character before that '@' belongs to a user name or password that was not
- * encoded, and must not be taken for a host and shown. Only JDBC has its login, with any '@', in the query. */
-static relmq_code parse(parts *p, const char *uri)
+static bool is_jdbc(const parts *p, const char *uri)
 {
-	bool jdbc = p->is_database && strncasecmp(uri, "jdbc:", 5) == 0;
-	const char *s = after_scheme(p, jdbc ? uri + 5 : uri);
-	if (s == NULL)
-		return relmq__fail(p->err, RELMQ_ECONFIG, RELMQ_F_FATAL, "%s address: must begin with %s", p->scheme,
-		    p->is_database ? "mysql://, mariadb:// or jdbc:mysql://" : "amqp:// or amqps://");
+	return p->is_database && strncasecmp(uri, "jdbc:", strlen("jdbc:")) == 0;
+}
 
+/* Returns where the hosts begin in `s`, which follows "://". The last '@' ends the user part. A bad character before
+ * that '@' belongs to a user name or password that was not encoded, and must not be taken for a host and shown. Only
+ * JDBC has its login, with any '@', in the query. */
+static const char *find_hosts(const char *s, bool jdbc)
+{
 	const char *at = memrchr(s, '@', jdbc ? strcspn(s, "?") : strlen(s));
-	relmq_code rc = RELMQ_OK;
-	if (at != NULL) {
-		rc = parse_user(p, s, (size_t) (at - s));
-		s = at + 1;
-	}
+	return at != NULL ? at + 1 : s;
+}
 
+/* `s` has `n` bytes, and follows the slash after the hosts. */
+static relmq_code parse_path(parts *p, const char *s, size_t n)
+{
+	const char *part = p->is_database ? "database" : "vhost";
+	size_t first = strcspn(s, "/?#");
+	bool has_parameters = strcspn(s, "&;") < n && strcspn(s, "=") < n;
+	const char *password = strcasestr(s, "password=");
+
+	if (has_parameters || (password != NULL && password < s + n))
+		return relmq__uri_refuse(p, "query", "must begin with ?, and have & between its parameters");
+	if (first == n)
+		return decode(p, part, s, n, &p->path);
+	if (p->is_database)
+		return relmq__uri_refuse(p, part, "has a second /; the path is only the database's name, as in /shop");
+	if (first == 0) /* Celery does not encode a vhost's slash */
+		return relmq__uri_decode(p, part, s, n, true, &p->path);
+
+	/* Symfony reads /shop/messages as a vhost and an exchange, and Celery as one vhost. Only an address that encodes a
+	 * slash in its first segment shows that the plain slash is no part of the name. */
+	const char *encoded = strcasestr(s, "%2f");
+	if (encoded == NULL || encoded > s + first || p->report == NULL)
+		return relmq__uri_refuse(p, part,
+		    "has a second /; if an exchange or a queue follows, as in Symfony, end the path before that /; only "
+		    "if it is part of the virtual host's name, write it as %2F");
+
+	if (first + 1 < n)
+		relmq__uri_note_unused(p, "the exchange after the virtual host");
+	return decode(p, part, s, first, &p->path);
+}
+
+/* Drivers differ in whether a parameter or the part itself wins, so the two must agree. */
+static relmq_code refuse_second(parts *p, const char *part)
+{
+	return relmq__uri_refuse(p, part, "is given twice, differently, before the ? and in a parameter; remove one");
+}
+
+static relmq_code settle_text(parts *p, const char *part, char **text, char **parameter)
+{
+	if (*parameter == NULL)
+		return RELMQ_OK;
+	if (**parameter == '\0')
+		return relmq__uri_refuse(p, part, "is empty in a parameter; remove that");
+	if (*text != NULL)
+		return strcmp(*text, *parameter) == 0 ? RELMQ_OK : refuse_second(p, part);
+
+	*text = *parameter;
+	*parameter = NULL;
+	return RELMQ_OK;
+}
+
+static relmq_code settle_server(parts *p)
+{
+	relmq_code rc = RELMQ_OK;
+	int64_t port = p->port;
+
+	if (p->is_database && p->query_host != NULL && p->query_host[0] == '/')
+		rc = settle_text(p, "socket", &p->socket, &p->query_host);
+	else if (p->is_database && p->host != NULL && p->host[0] == '/') /* as in Django's DATABASE_URL */
+		rc = settle_text(p, "socket", &p->socket, &p->host);
+	else if (p->query_host != NULL && p->host_count > 0)
+		rc = refuse_second(p, "host");
+	else if (p->query_host != NULL && strpbrk(p->query_host, ":,;/@ ") != NULL)
+		rc =
+		    relmq__uri_refuse(p, "host", "may be only a name in a parameter; write anything else after the //");
+	else
+		rc = settle_text(p, "host", &p->host, &p->query_host);
+
+	if (rc == RELMQ_OK && p->query_port != NULL)
+		rc = parse_port(p, p->query_port, strlen(p->query_port));
+	if (rc == RELMQ_OK && port != 0 && port != p->port)
+		rc = refuse_second(p, "port");
+
+	if (rc == RELMQ_OK && p->socket != NULL && relmq__uri_wants_tls(p))
+		rc = relmq__uri_refuse(p, "query", "asks for TLS over a socket, which never leaves this machine");
+	return rc;
+}
+
+static relmq_code refuse_form(parts *p, const char *uri)
+{
+	const char *cause = "";
+	if (strncasecmp(uri, "mysqlx:", strlen("mysqlx:")) == 0)
+		cause = "; relmq does not speak the X protocol, so name the classic port too, usually 3306";
+	else if (strstr(uri, "://") == NULL && strchr(uri, '=') != NULL)
+		cause = "; relmq reads no list of NAME=VALUE, as PDO and .NET write it";
+
+	return relmq__fail(p->err, RELMQ_ECONFIG, RELMQ_F_FATAL, "%s address: must begin with %s%s", p->scheme,
+	    p->is_database ? "mysql://, mariadb:// or jdbc:mysql://, as in mysql://USER:PASSWORD@HOST:PORT/DATABASE"
+	                   : "amqp:// or amqps://, as in amqp://USER:PASSWORD@HOST:PORT/VHOST",
+	    cause);
+}
+
+static relmq_code parse_one(parts *p, const char *uri)
+{
+	bool jdbc = is_jdbc(p, uri);
+	const char *login = after_scheme(p, jdbc ? uri + strlen("jdbc:") : uri);
+	const char *s = find_hosts(login != NULL ? login : uri, jdbc);
+
+	if (p->is_database && begins_with(s, "tcp( unix( ") > 0)
+		return relmq__uri_refuse(p, "host",
+		    "is written for Go's driver; write mysql://USER:PASSWORD@HOST:PORT/DATABASE, with the password "
+		    "percent-encoded, and a socket as ?socket=PATH");
+	if (login == NULL)
+		return refuse_form(p, uri);
+
+	relmq_code rc = s > login ? parse_user(p, login, (size_t) (s - login) - 1) : RELMQ_OK;
 	size_t len = strcspn(s, "/?#");
 	if (rc == RELMQ_OK)
 		rc = parse_hosts(p, s, len);
 
 	s += len;
 	len = strcspn(s, "?#");
-	if (rc == RELMQ_OK && !p->is_database && strncmp(s, "//", 2) == 0) /* Celery does not encode a vhost's slash */
-		rc = relmq__uri_decode(p, "vhost", s + 1, len - 1, true, &p->path);
-	else if (rc == RELMQ_OK && len > 1)
-		rc = decode(p, p->is_database ? "database" : "vhost", s + 1, len - 1, &p->path);
+	if (rc == RELMQ_OK && len > 1)
+		rc = parse_path(p, s + 1, len - 1);
+	if (rc == RELMQ_OK)
+		rc = relmq__uri_parse_query(p, s + len);
 
-	if (rc == RELMQ_OK && p->path != NULL && strcasestr(p->path, "password=") != NULL)
-		rc = relmq__uri_refuse(p, "query", "must begin with ?, and have & between its parameters");
-	return rc == RELMQ_OK ? relmq__uri_parse_query(p, s + len) : rc;
+	if (rc == RELMQ_OK)
+		rc = settle_text(p, "user", &p->user, &p->query_login);
+	if (rc == RELMQ_OK)
+		rc = settle_text(p, p->is_database ? "database" : "vhost", &p->path, &p->query_path);
+	return rc == RELMQ_OK ? settle_server(p) : rc;
+}
+
+/* --- the text around an address ----------------------------------------------------- */
+
+/* Ends `uri` before the next address of a list, and returns that address; or NULL. Celery writes ';' between the
+ * addresses, and Spring ','. */
+static char *cut_at_next(char *uri)
+{
+	static const char letters[] = "abcdefghijklmnopqrstuvwxyz+2";
+
+	for (char *at = uri; (at = strpbrk(at, ";,")) != NULL; at++) {
+		char *next = at + 1 + strspn(at + 1, " ");
+		if (strncmp(next + strspn(next, letters), "://", strlen("://")) == 0) {
+			*at = '\0';
+			return next;
+		}
+	}
+	return NULL;
+}
+
+/* Parses addresses that differ only in host and port as one address with all their hosts. */
+static relmq_code parse_list(parts *p, char *first)
+{
+	char *next = is_jdbc(p, first) ? NULL : cut_at_next(first);
+	if (next == NULL || after_scheme(p, first) == NULL)
+		return parse_one(p, first);
+
+	const char *hosts = find_hosts(after_scheme(p, first), false), *rest = hosts + strcspn(hosts, "/?#");
+	size_t before = (size_t) (hosts - first);
+	relmq__buf joined = { 0 };
+	relmq__buf_add(&joined, first, (size_t) (rest - first));
+
+	relmq_code rc = RELMQ_OK;
+	for (char *uri = next; rc == RELMQ_OK && uri != NULL; uri = next) {
+		next = cut_at_next(uri);
+		bool begins_alike = strncmp(uri, first, before) == 0 && strchr(uri + before, '@') == NULL;
+		size_t len = begins_alike ? strcspn(uri + before, "/?#") : 0;
+
+		if (begins_alike && strcmp(uri + before + len, rest) == 0)
+			relmq__buf_addf(&joined, ",%.*s", (int) len, uri + before);
+		else
+			rc = relmq__uri_refuse(p, "list",
+			    "its URLs differ in more than host and port, but relmq has one scheme, login and path for all "
+			    "servers; write one URL, as in //USER:PASSWORD@HOST1,HOST2/");
+	}
+
+	relmq__buf_adds(&joined, rest);
+	if (rc == RELMQ_OK)
+		rc = joined.failed ? relmq__fail_nomem(p->err) : parse_one(p, joined.data);
+	relmq__buf_wipe(&joined);
+	return rc;
+}
+
+/* Skips the blanks and the quote with which a line of an env file may begin a value. */
+static const char *skip_opening(const char *text)
+{
+	text += strspn(text, " \t\r\n");
+	return *text == '"' || *text == '\'' ? text + 1 : text;
+}
+
+/* An env file of Docker keeps the quotes around a value, the line end of Windows, and a comment after the value. */
+static relmq_code parse(parts *p, const char *text)
+{
+	const char *begin = skip_opening(text), *end = begin + strlen(begin);
+	while (end > begin && strchr(" \t\r\n", end[-1]) != NULL)
+		end--;
+
+	const char *comment = strstr(find_hosts(begin, false), " #");
+	if (comment != NULL && strcasestr(begin, "password=") == NULL) /* a parameter's # need not be encoded */
+		return relmq__uri_refuse(p, "end", "has a comment; put that on a line of its own");
+
+	bool is_quoted = begin > text && strchr("\"'", begin[-1]) != NULL;
+	if (is_quoted && (end == begin || end[-1] != begin[-1]))
+		return relmq__uri_refuse(p, "end", "lacks the quote with which the address begins; remove that quote");
+
+	relmq__buf uri = { 0 };
+	relmq__buf_add(&uri, begin, (size_t) (end - begin) - is_quoted);
+	relmq_code rc = uri.failed ? relmq__fail_nomem(p->err) : parse_list(p, uri.data);
+	relmq__buf_wipe(&uri);
+
+	/* The advice to encode a character would only turn a variable's name into a password. */
+	const char *form = rc == RELMQ_ECONFIG ? relmq__config_unreplaced(text) : NULL;
+	if (form != NULL)
+		return relmq__fail(
+		    p->err, RELMQ_ECONFIG, RELMQ_F_FATAL, "%s address: " RELMQ__URI_UNREPLACED, p->scheme, form);
+	return rc;
 }
 
 /* --- into the settings -------------------------------------------------------------- */
@@ -380,7 +582,7 @@ static void take_servers(parts *p, char **host, char ***hosts, size_t *count, in
 
 static relmq_code apply_rabbitmq(const char *uri, relmq__rabbitmq_settings *s, relmq__uri_report *to, relmq__error *err)
 {
-	bool tls = begins_with(uri, AMQPS_SCHEMES) > 0;
+	bool tls = begins_with(skip_opening(uri), AMQPS_SCHEMES) > 0;
 	parts p = { .scheme = tls ? "amqps" : "amqp",
 		.tls_options = tls ? RELMQ__URI_TLS : RELMQ__URI_CLEAR,
 		.report = to,

@@ -31,6 +31,7 @@ typedef struct relmq__uri_parts { /* NULL and 0: not there */
 	size_t host_count;
 	int64_t port;
 	char *socket, *ca_file, *cert_file, *key_file, *server_name, *query_password; /* of the query */
+	char *query_host, *query_port, *query_path, *query_login; /* of the query too; they must agree with the parts */
 	unsigned tls_options;
 	bool user_in_query;
 	relmq__uri_report *report; /* NULL: an unknown parameter is refused */
@@ -38,6 +39,8 @@ typedef struct relmq__uri_parts { /* NULL and 0: not there */
 } relmq__uri_parts;
 
 relmq_code relmq__uri_refuse(relmq__uri_parts *p, const char *part, const char *why);
+/** Reports something that means nothing to relmq. `p->report` must not be NULL. */
+void relmq__uri_note_unused(relmq__uri_parts *p, const char *what);
 /** Replaces *out by `n` bytes, percent-decoded. In a query only % and & need encoding. */
 relmq_code relmq__uri_decode(relmq__uri_parts *p, const char *part, const char *s, size_t n, bool in_query, char **out);
 /** `s` is what follows the path: nothing, or "?...". */

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "settings/uri_parts.h"
 
@@ -16,8 +17,9 @@ enum { WORD_SIZE = 48 };
 #define NO_NAME   " disablesslhostnameverification "
 #define IDENTITY  " sslverifyidentity "
 #define NO_TLS    " ssldisabled "
-#define MECHANISM " authmechanism "
+#define MECHANISM " authmechanism saslmethod loginmethod "
 #define VERSIONS  " enabledtlsprotocols enabledsslprotocolsuites tlsversion tlsversions "
+#define TLS_NAMES MODE VERIFY TRUST NAME NO_NAME IDENTITY NO_TLS MECHANISM VERSIONS
 #define YES       " true on yes 1 "
 #define NO        " false off no 0 "
 
@@ -37,15 +39,35 @@ static const struct {
 	{ VERIFY, " verifynone false 0 acceptinvalidcerts ", RELMQ__URI_NO_VERIFY },
 	{ IDENTITY, YES "verifypeer strict ", RELMQ__URI_VERIFY | RELMQ__URI_NAME },
 	{ IDENTITY, NO "verifynone acceptinvalidcerts ", RELMQ__URI_NO_VERIFY | RELMQ__URI_ANY_NAME },
-	{ TRUST, YES, RELMQ__URI_NO_VERIFY },
-	{ TRUST, NO, RELMQ__URI_VERIFY },
-	{ NAME, YES, RELMQ__URI_NAME },
-	{ NAME, NO, RELMQ__URI_ANY_NAME },
-	{ NO_NAME, YES, RELMQ__URI_ANY_NAME },
-	{ NO_NAME, NO, 0 },
-	{ NO_TLS, YES, RELMQ__URI_PLAIN | RELMQ__URI_CLEAR },
-	{ NO_TLS, NO, 0 },
-	{ MECHANISM, " plain amqplain ", 0 },
+	{ TRUST, YES, RELMQ__URI_NO_VERIFY }, { TRUST, NO, RELMQ__URI_VERIFY }, { NAME, YES, RELMQ__URI_NAME },
+	{ NAME, NO, RELMQ__URI_ANY_NAME }, { NO_NAME, YES, RELMQ__URI_ANY_NAME }, { NO_NAME, NO, 0 },
+	{ NO_TLS, YES, RELMQ__URI_PLAIN | RELMQ__URI_CLEAR }, { NO_TLS, NO, 0 },
+	{ MECHANISM, " plain amqplain 0 ", 0 }, /* 0 is PLAIN in PHP */
+};
+
+/* Parameters by which a driver would reach another server, or by another way, or with another login. */
+static const struct {
+	const char *names;
+	const char *values; /* the parameter matters only if its value contains one of these words; NULL: always */
+	const char *why;
+} not_obeyed[] = {
+	{ " socketfactory cloudsqlinstance unixsocketpath proxy proxyhost socksproxyhost sshhost sshhostname ", NULL,
+	    "relmq connects only directly; remove it, and name the host or socket of a proxy or tunnel that you run" },
+	{ " hosts addresses alternates brokerlist dnssrv ", NULL,
+	    "relmq takes no list of servers from here; remove it, and write them as in //HOST1:PORT,HOST2:PORT/" },
+	{ " pipe namedpipe namedpipepath sharedmemory sharedmemoryname ", NULL,
+	    "relmq connects only by TCP or a Unix socket; remove it" },
+	{ " protocol ", "pipe memory ", "relmq connects only by TCP or a Unix socket; remove it" },
+	{ " bindaddress localaddress localsocketaddress ", NULL,
+	    "relmq cannot choose the address from which it connects; remove it" },
+	{ " readdefaultfile readdefaultgroup defaultfile defaultgroup defaultsfile optionfiles loginpath ", NULL,
+	    "relmq reads no option file of MySQL; remove it, and write the file's host and login into the URL" },
+	{ " serverpubkey serverpublickey serverpublickeypath serverrsapublickeyfile ", NULL,
+	    "relmq cannot check the server by its RSA key; remove it, and use ssl-mode=VERIFY_CA with ssl-ca" },
+	{ " credentialtype password2 password3 ", NULL,
+	    "relmq logs in only with one password or token; remove it, and put that into password_file" },
+	{ " wrapperplugins ", "iam secret auth okta ",
+	    "relmq fetches no password or token itself; remove it, and put that into password_file" },
 };
 
 /* Writes `s` in lower case, without '-', '_' and blanks, between two blanks, as this file's lists have their words. */
@@ -86,10 +108,16 @@ static char **text_part(relmq__uri_parts *p, const char *name)
 		char **part;
 	} known[] = {
 		{ " user username ", &p->user },
-		{ " password ", &p->query_password },
+		{ " login userid uid ", &p->query_login },
+		{ " password password1 passwd pwd pass ", &p->query_password },
+		{ " host hostname server ", &p->query_host },
+		{ " port ", &p->query_port },
+		{ p->is_database ? " database databasename dbname db " : " vhost virtualhost ", &p->query_path },
 		{ " cacertfile cacert cafile sslcacerts sslca sslrootcert serversslcert ", &p->ca_file },
 		{ " certfile sslcertfile sslcert ", &p->cert_file },
 		{ " keyfile sslkeyfile sslkey ", &p->key_file },
+		{ p->is_database ? "" : " cert ", &p->cert_file },
+		{ p->is_database ? "" : " key ", &p->key_file },
 		{ p->is_database ? " socket unixsocket socketpath localsocket " : "", &p->socket },
 		{ p->is_database ? "" : " servernameindication ", &p->server_name },
 	};
@@ -123,9 +151,59 @@ static relmq_code parse_tls_option(relmq__uri_parts *p, const char *name, const 
 
 	if (rc != RELMQ_OK)
 		return rc;
-	if (strcmp(name, MECHANISM) == 0)
+	if (strstr(MECHANISM, name) != NULL)
 		return relmq__uri_refuse(p, shown, "relmq logs in only with a password; remove it");
 	return relmq__uri_refuse(p, shown, "has a value that relmq does not know; try true");
+}
+
+static bool contains_any(const char *value, size_t n, const char *words)
+{
+	for (size_t len; (len = strcspn(words, " ")) > 0; words += len + 1)
+		for (size_t at = 0; at + len <= n; at++)
+			if (strncasecmp(value + at, words, len) == 0)
+				return true;
+	return false;
+}
+
+/* Why relmq refuses a parameter that it has no part and no TLS option for. NULL: relmq may ignore it. */
+static const char *why_not_obeyed(const char *name, const char *value, size_t n)
+{
+	for (size_t i = 0; i < sizeof(not_obeyed) / sizeof(not_obeyed[0]); i++) {
+		const char *values = not_obeyed[i].values;
+		if (strstr(not_obeyed[i].names, name) != NULL && (values == NULL || contains_any(value, n, values)))
+			return not_obeyed[i].why;
+	}
+
+	if (relmq__uri_is_about_tls(name))
+		return "relmq cannot obey this parameter about TLS; remove it, and use the keys of tls";
+	return NULL;
+}
+
+/* Whether the value of an ignored parameter has swallowed one that matters, as in "?charset=utf8?ssl=true". */
+static bool hides_parameter(relmq__uri_parts *p, const char *value, size_t n)
+{
+	for (size_t at = 0; at < n; at++) {
+		if (value[at] != '?' && value[at] != ';')
+			continue;
+
+		char name[WORD_SIZE];
+		const char *next = value + at + 1;
+		size_t len = strcspn(next, "=?;&");
+		if (next[len] != '=')
+			continue;
+
+		simplify(next, len, name);
+		if (text_part(p, name) != NULL || strstr(MECHANISM, name) != NULL)
+			return true;
+		if (why_not_obeyed(name, next + len, strcspn(next + len, "?;&")) != NULL)
+			return true;
+	}
+	return false;
+}
+
+void relmq__uri_note_unused(relmq__uri_parts *p, const char *what)
+{
+	relmq__buf_addf(&p->report->unused, "%s%s", p->report->unused.len > 0 ? ", " : "", what);
 }
 
 /* A parameter after `password` may be the rest of the password, behind an & that was not encoded. So errors do not show
@@ -144,21 +222,24 @@ static relmq_code parse_parameter(relmq__uri_parts *p, const char *s, size_t n)
 		(void) snprintf(shown, sizeof(shown), "%.*s", (int) len, s);
 
 	char **part = text_part(p, name);
-	p->user_in_query |= part == &p->user;
+	p->user_in_query |= part == &p->user || part == &p->query_login;
 	if (part != NULL)
 		return relmq__uri_decode(p, shown, equals + 1, n - len - 1, true, part);
 
-	if (strstr(MODE VERIFY TRUST NAME NO_NAME IDENTITY NO_TLS MECHANISM VERSIONS, name) != NULL && name[1] != ' ')
+	if (strstr(TLS_NAMES, name) != NULL && name[1] != ' ')
 		return parse_tls_option(p, name, shown, equals + 1, n - len - 1);
 	if (strcmp(name, " failifnopeercert ") == 0) /* an option of servers, which RabbitMQ's examples of URIs have */
 		return RELMQ_OK;
-	if (relmq__uri_is_about_tls(name))
-		return relmq__uri_refuse(
-		    p, shown, "relmq cannot obey this parameter about TLS; remove it, and use the keys of tls");
+
+	const char *why = why_not_obeyed(name, equals + 1, n - len - 1);
+	if (why != NULL)
+		return relmq__uri_refuse(p, shown, why);
+	if (hides_parameter(p, equals + 1, n - len - 1))
+		return relmq__uri_refuse(p, shown, "has another parameter in its value; write & between parameters");
 
 	if (p->report == NULL)
-		return relmq__uri_refuse(p, "query", "may have only parameters for the login and for TLS");
-	relmq__buf_addf(&p->report->unused, "%s%s", p->report->unused.len > 0 ? ", " : "", shown);
+		return relmq__uri_refuse(p, "query", "may have only parameters for the server, the login and TLS");
+	relmq__uri_note_unused(p, shown);
 	return RELMQ_OK;
 }
 
@@ -176,8 +257,7 @@ static void interpret(relmq__uri_parts *p)
 		p->password = p->query_password;
 		p->query_password = replaced;
 	} else if (p->query_password != NULL && p->report != NULL) {
-		relmq__buf_addf(
-		    &p->report->unused, "%spassword (a key's passphrase)", p->report->unused.len > 0 ? ", " : "");
+		relmq__uri_note_unused(p, "password (a key's passphrase)");
 	}
 
 	if (p->server_name != NULL && strcmp(p->server_name, "disable") == 0) {
@@ -193,13 +273,12 @@ relmq_code relmq__uri_parse_query(relmq__uri_parts *p, const char *s)
 		return relmq__uri_refuse(p, "fragment", "there is none here; # is %23 in a part");
 
 	while (rc == RELMQ_OK && *s != '\0') {
-		size_t n = strcspn(++s, "&");
+		s += strncmp(s, "&amp;", strlen("&amp;")) == 0 ? strlen("&amp;") : 1; /* copied from an XML file */
+		size_t n = strcspn(s, "&");
 		rc = n > 0 ? parse_parameter(p, s, n) : RELMQ_OK;
 		s += n;
 	}
 
 	interpret(p);
-	if (rc == RELMQ_OK && p->socket != NULL && relmq__uri_wants_tls(p))
-		return relmq__uri_refuse(p, "query", "asks for TLS over a socket, which never leaves this machine");
 	return rc;
 }

@@ -44,6 +44,9 @@ static int take_url(relmq__init *in, const char *url, const char *section)
 
 	if (relmq__uri_apply(url, section, &in->s, &report, &err) != RELMQ_OK)
 		status = relmq__program_misuse("init: %s", err.text);
+	else if (relmq__config_unreplaced(url) != NULL)
+		status = relmq__program_misuse(
+		    "init: %s address: " RELMQ__URI_UNREPLACED, section, relmq__config_unreplaced(url));
 	else if (strcmp(section, "mysql") == 0 &&
 	    (report.keys.len == 0 || strstr(report.keys.data, " database ") == NULL))
 		status = relmq__program_misuse(

@@ -1,5 +1,6 @@
 /* test_uri.c - addresses and common mistakes in them: special characters, vhosts, IPv6. */
 #include <criterion/criterion.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "settings/tls.h"
@@ -231,6 +232,133 @@ Test(uri, a_refusal_names_the_part_shows_no_password_and_changes_nothing)
 		cr_expect(s.rabbitmq.tls.verify, "%s", bad[i].uri);
 	}
 	relmq__settings_free(&s);
+}
+
+/* --- addresses from the env files of other programs --------------------------------- */
+
+/* Returns "USER:PASSWORD@SERVERS PATH", with " tls" and " unused: ..." if they apply; or the error. */
+static const char *apply(const char *section, const char *uri)
+{
+	static char out[RELMQ__ERROR_TEXT_SIZE];
+	relmq__settings s = defaults();
+	relmq__uri_report report = {};
+	relmq__error err = {};
+	relmq__buf text = {};
+	const relmq__mysql_settings *m = &s.mysql;
+	const relmq__rabbitmq_settings *r = &s.rabbitmq;
+
+	if (relmq__uri_apply(uri, section, &s, &report, &err) != RELMQ_OK) {
+		relmq__buf_adds(&text, err.text);
+	} else if (strcmp(section, "mysql") == 0) {
+		relmq__buf_addf(&text, "%s:%s@%s:%d %s%s", m->user, m->password,
+		    m->socket[0] != '\0' ? m->socket : m->host, (int) m->port, m->database,
+		    m->tls.enabled ? " tls" : "");
+	} else {
+		relmq__buf_addf(&text, "%s:%s@", r->user, r->password);
+		for (size_t i = 0; i < r->host_count; i++)
+			relmq__buf_addf(&text, "%s,", r->hosts[i]);
+		relmq__buf_addf(&text, "%s:%d %s%s", r->host_count > 0 ? "" : r->host, (int) r->port, r->vhost,
+		    r->tls.enabled ? " tls" : "");
+	}
+	if (err.code == RELMQ_OK && report.unused.len > 0)
+		relmq__buf_addf(&text, " unused: %s", report.unused.data);
+
+	(void) snprintf(out, sizeof(out), "%s", text.data);
+	relmq__buf_free(&text);
+	relmq__buf_free(&report.keys);
+	relmq__buf_free(&report.unused);
+	relmq__settings_free(&s);
+	return out;
+}
+
+#define DB "mysql"
+#define MQ "rabbitmq"
+
+Test(uri, an_address_of_another_program_is_understood)
+{
+	static const char *const cases[][3] = {
+		/* Symfony and Doctrine */
+		{ MQ, "amqp://u:p@h:1/%2f/messages", "u:p@h:1 / unused: the exchange after the virtual host" },
+		{ MQ, "amqp://u:p@h/%2F/", "u:p@h:5672 /" },
+		{ MQ, "amqp://u:p@h?vhost=shop&auto_setup=false", "u:p@h:5672 shop unused: auto_setup" },
+		{ MQ, "amqp://u:p@h/shop?vhost=shop", "u:p@h:5672 shop" },
+		{ MQ, "amqp://?host=h&port=1&login=u&password=p&vhost=/&sasl_method=0", "u:p@h:1 /" },
+		{ MQ, "amqps://u:p@h?cacert=/dev/null&cert=/dev/null&key=/dev/null", "u:p@h:5671 / tls" },
+		{ DB, "mysql://u:!p!@h:1/d?serverVersion=8.0.32&charset=utf8mb4",
+		    "u:!p!@h:1 d unused: serverVersion, charset" },
+		{ DB, "mysql://u:p@h?dbname=d", "u:p@h:3306 d" },
+		/* Celery and Spring */
+		{ MQ, "amqp://a;amqp://b", "relmq:@a,b,:5672 /" },
+		{ MQ, "pyamqp://u:p;q@a:1//;pyamqp://u:p;q@[::1]:2//;pyamqp://u:p;q@c//",
+		    "u:p;q@a:1,[::1]:2,c,:5672 /" },
+		{ MQ, "amqps://u:p@a/v, amqps://u:p@b/v", "u:p@a,b,:5671 v tls" },
+		{ MQ, "amqp://u:p@a:1, b:2/?virtual_host=v", "u:p@a:1,b:2,:5672 v" },
+		/* CloudAMQP, Prisma, SQLAlchemy, Django and JDBC */
+		{ MQ, "amqps://u:p-_@h.example/u?heartbeat=30", "u:p-_@h.example:5671 u tls unused: heartbeat" },
+		{ DB, "mysql://u:p@h/d?connection_limit=5&sslaccept=strict",
+		    "u:p@h:3306 d tls unused: connection_limit" },
+		{ DB, "mysql://u:p@localhost/d?host=/run/s", "u:p@/run/s:3306 d" },
+		{ DB, "mysql+pymysql://u@/?host=h&port=1&db=d&passwd=p", "u:p@h:1 d" },
+		{ DB, "mysql://u:p@%2Frun%2Fs/d", "u:p@/run/s:3306 d" },
+		{ DB, "jdbc:mysql://h/d?useSSL=true&amp;user=u&amp;password=p #q", "u:p #q@h:3306 d tls" },
+		{ DB, "jdbc:mysql://h/d?sessionVariables=a=1;b=2", "relmq:@h:3306 d unused: sessionVariables" },
+		{ DB, "jdbc:aws-wrapper:mysql://h/d?wrapperPlugins=failover",
+		    "relmq:@h:3306 d unused: wrapperPlugins" },
+		/* what an env file leaves around a value */
+		{ MQ, " \"amqps://u:p@h/v\" \r", "u:p@h:5671 v tls" },
+		{ DB, "'mysql://u:p@h/d'", "u:p@h:3306 d" },
+		{ DB, "mysql://u:p@h/d\r\n", "u:p@h:3306 d" },
+	};
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+		cr_expect_str_eq(apply(cases[i][0], cases[i][1]), cases[i][2], "%s: %s", cases[i][1],
+		    apply(cases[i][0], cases[i][1]));
+}
+
+Test(uri, an_address_of_another_program_is_refused_with_its_cause)
+{
+	static const char *const cases[][3] = {
+		{ MQ, "amqp://u:secret@h/shop/messages", "vhost: has a second /; if an exchange or a queue follows" },
+		{ MQ, "amqp://u:secret@h/%2f/messages?vhost=shop", "vhost: is given twice" },
+		{ MQ, "amqp://u:secret@h?vhost=", "vhost: is empty" },
+		{ MQ, "amqp://u:secret@h?host=g", "host: is given twice" },
+		{ MQ, "amqp://u:secret@a,b?host=a", "host: is given twice" },
+		{ MQ, "amqp://u:secret@h:1?port=2", "port: is given twice" },
+		{ MQ, "amqp://u:secret@h?login=v", "user: is given twice" },
+		{ MQ, "amqp://u:secret@h?login_method=EXTERNAL", "login_method: relmq logs in only with a password" },
+		{ MQ, "amqp://u:secret@h?heartbeat=1?vhost=v", "heartbeat: has another parameter in its value" },
+		{ MQ, "amqp://u:secret@a/v;amqp://u:secret@b/w", "list: its URLs differ" },
+		{ MQ, "amqp://a;amqp://u:secret@b", "list: its URLs differ" },
+		{ MQ, "amqp://u:secret@a;amqp://b", "list: its URLs differ" },
+		{ MQ, "amqp://a;amqps://b", "list: its URLs differ" },
+		{ MQ, "amqp://u:secret@a,u:secret@b", "a list of hosts has its login only once" },
+		{ MQ, "amqp://u:secret@a:1;b:2", "host: must be NAME or NAME:PORT, with commas" },
+		{ MQ, "amqp://u:secret@h?brokerlist='tcp://g'", "brokerlist: relmq takes no list" },
+		{ MQ, "a:5672,b:5672", "must begin with amqp:// or amqps://" },
+		{ MQ, "amqp://u:secret@h/v # production", "has a comment" },
+		{ MQ, "\"amqp://u:secret@h/v", "lacks the quote" },
+		{ MQ, "amqp://u:${secret}@h", "amqp address: relmq does not replace ${...}" },
+		{ DB, "u:secret@tcp(h:3306)/d?parseTime=true", "is written for Go's driver" },
+		{ DB, "mysql://u:secret#@unix(/run/s)/d", "is written for Go's driver" },
+		{ DB, "Server=h;Database=d;Pwd=secret", "no list of NAME=VALUE" },
+		{ DB, "mysqlx://u:secret@h:33060/d", "X protocol" },
+		{ DB, "mysql://u:secret@h/d/", "database: has a second /" },
+		{ DB, "mysql://u:secret@h/d?database=e", "database: is given twice" },
+		{ DB, "mysql://u:secret@h/d&ssl=true", "query: must begin with ?" },
+		{ DB, "mysql://u:secret@h/d?charset=utf8;ssl=true", "charset: has another parameter in its value" },
+		{ DB, "mysql://h/d?user=u@server&password=secret", "query: has an @" },
+		{ DB, "mysql://h/d?pwd=a&secretssl=1", "a parameter after password: " },
+		{ DB, "mysql://h/d?read_default_file=/etc/my.cnf", "reads no option file" },
+		{ DB, "mysql://h/d?serverPubKey=k", "RSA key" },
+		{ DB, "jdbc:mysql:///d?cloudSqlInstance=p:r:i&password=secret",
+		    "cloudSqlInstance: relmq connects only" },
+		{ DB, "jdbc:mysql://h/d?socksProxyHost=g", "socksProxyHost: relmq connects only directly" },
+		{ DB, "jdbc:aws-wrapper:mysql://h/d?wrapperPlugins=efm,IAM", "fetches no password" },
+	};
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		const char *said = apply(cases[i][0], cases[i][1]);
+		cr_expect_not_null(strstr(said, cases[i][2]), "%s: %s", cases[i][1], said);
+		cr_expect_null(strstr(said, "secret"), "%s: %s", cases[i][1], said);
+	}
 }
 
 Test(uri, a_part_has_at_most_255_bytes)

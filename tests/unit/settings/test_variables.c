@@ -166,7 +166,7 @@ static const struct {
 	{ "{\"mysql\":{\"password\":\"${P}\"}}", "", "set the variable RELMQ_MYSQL_PASSWORD" },
 	{ NULL, "RELMQ_ALERTS_URL=s3cret", "RELMQ_ALERTS_URL: alerts.url: " },
 	{ NULL, DB "postgres://u:s3cret@h", "RELMQ_MYSQL_URL: mysql address: must begin with" },
-	{ NULL, DB "u:s3cret@tcp(h:3306)/d", "must begin with" },
+	{ NULL, DB "u:s3cret@tcp(h:3306)/d", "is written for Go's driver" },
 	{ NULL, DB "mysqlx://u:s3cret@h", "must begin with" },
 	{ NULL, DB "jdbc:mysql+srv://h", "must begin with" },
 	{ NULL, DB "mysql+ssl://h", "must begin with" },
@@ -186,7 +186,7 @@ static const struct {
 	{ NULL, DB "mysql://h?ssl=true&socket=/s", "TLS over a socket" },
 	{ NULL, DB "mysql://h?ssl=true|RELMQ_MYSQL_TLS_ENABLED=false", "asks for TLS, which RELMQ_MYSQL_TLS_ENABLED" },
 	{ NULL, MQ "amqp://u:s3cret@h?ssl=true", "RELMQ_RABBITMQ_URL: amqp address: query: is about TLS" },
-	{ NULL, MQ "amqp://u:s3cret@a,amqp://u:s3cret@b", "address: password: " },
+	{ NULL, MQ "amqp://u:s3cret@a,amqp://v:s3cret@b", "address: list: " },
 };
 
 Test(variables, a_refusal_names_the_variable_and_no_secret)
