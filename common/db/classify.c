@@ -204,6 +204,25 @@ bool relmq__db_too_many_sessions(const relmq__error *err)
 	        err->native == ER_USER_LIMIT_REACHED);
 }
 
+bool relmq__db_refuses_password(const relmq__error *err)
+{
+	return err->code == RELMQ_EDB &&
+	    (err->native == ER_ACCESS_DENIED_ERROR || err->native == ER_ACCESS_DENIED_NO_PASSWORD_ERROR);
+}
+
+bool relmq__db_refuses_login(const relmq__error *err)
+{
+	enum { MYSQL_LOCKED = 3118, MYSQL_LOCKED_BY_FAILURES = 3955, MARIADB_BLOCKED = 4150, MARIADB_LOCKED = 4151 };
+	static const int numbers[] = { ER_DBACCESS_DENIED_ERROR, ER_HOST_NOT_PRIVILEGED, ER_MUST_CHANGE_PASSWORD,
+		ER_MUST_CHANGE_PASSWORD_LOGIN, MYSQL_LOCKED, MYSQL_LOCKED_BY_FAILURES, MARIADB_BLOCKED,
+		MARIADB_LOCKED };
+
+	for (size_t i = 0; err->code == RELMQ_EDB && i < sizeof(numbers) / sizeof(numbers[0]); i++)
+		if (err->native == numbers[i])
+			return true;
+	return relmq__db_refuses_password(err);
+}
+
 bool relmq__db_is_outage(relmq__db_class c)
 {
 	return c == RELMQ__DB_RECONNECT || c == RELMQ__DB_BACK_OFF || c == RELMQ__DB_FAIL_OVER;

@@ -54,6 +54,10 @@ bool relmq__db_took_too_long(const relmq__error *err);
 bool relmq__db_met_lock(const relmq__error *err);
 /** The server, or the account, has as many sessions as it may have. */
 bool relmq__db_too_many_sessions(const relmq__error *err);
+/** The server has refused a login's password, or knows no such account. */
+bool relmq__db_refuses_password(const relmq__error *err);
+/** The server has refused a login, for its password or because the account may not come in. */
+bool relmq__db_refuses_login(const relmq__error *err);
 /** True for the classes that mean an outage. An outage is not a message's fault, so no attempt is charged. */
 bool relmq__db_is_outage(relmq__db_class c);
 

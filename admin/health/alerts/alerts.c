@@ -370,7 +370,8 @@ static bool advance_in_table(relmq__alerts *a, leases *taken, relmq__error *err)
 {
 	if (!a->newest.writable) {
 		relmq__db_close(&a->db);
-		(void) relmq__fail(err, RELMQ_EDB, RELMQ_F_RETRY, "the database is down or read-only");
+		(void) relmq__fail(
+		    err, RELMQ_EDB, RELMQ_F_RETRY, "the database is down, read-only, or refuses the login");
 		return false;
 	}
 

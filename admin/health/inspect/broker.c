@@ -17,6 +17,7 @@ typedef struct visit {
 	relmq__rabbitmq_settings settings;
 	relmq__conn conn;
 	relmq__known *broker;
+	relmq__seen_login *login;
 	int64_t deadline_ms; /* no request starts after this */
 } visit;
 
@@ -31,8 +32,13 @@ static bool reconnect(visit *v)
 {
 	relmq__error err = {};
 	relmq__conn_close(&v->conn, false);
-	return relmq__known_set(
-	    v->broker, relmq__conn_open_any(&v->conn, &v->settings, "relmq inspection", &err), &err);
+	relmq_code code = relmq__conn_open_any(&v->conn, &v->settings, "relmq inspection", &err);
+
+	*v->login = (relmq__seen_login){};
+	bool of_password = err.native == AMQP_ACCESS_REFUSED;
+	if (code != RELMQ_OK && (of_password || err.native == AMQP_NOT_ALLOWED))
+		*v->login = relmq__inspect_refusal(of_password, v->settings.password_file, v->settings.credential);
+	return relmq__known_set(v->broker, code, &err);
 }
 
 static bool seems_empty(const relmq__broker_queue *q)
@@ -131,7 +137,7 @@ static void compare_arguments(visit *v, relmq__snapshot *s)
 /* Starts a visit. `connects` is false if the broker is known to be down, so that it is not waited for again. */
 static void begin(visit *v, relmq__snapshot *s, bool connects)
 {
-	*v = (visit){ .settings = s->settings->rabbitmq, .broker = &s->broker };
+	*v = (visit){ .settings = s->settings->rabbitmq, .broker = &s->broker, .login = &s->broker_login };
 	v->settings.send_timeout_ms = 2 * v->settings.connect_timeout_ms; /* a request's own time-out comes first */
 	if (connects)
 		(void) reconnect(v);

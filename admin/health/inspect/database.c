@@ -304,6 +304,9 @@ void relmq__inspect_database(relmq__snapshot *s, relmq__counting counting)
 	s->database_at = db.hosts;
 	s->read_only = db.read_only;
 	s->no_session = code != RELMQ_OK && relmq__db_too_many_sessions(&err);
+	if (code != RELMQ_OK && relmq__db_refuses_login(&err))
+		s->database_login = relmq__inspect_refusal(
+		    relmq__db_refuses_password(&err), s->settings->mysql.password_file, s->settings->mysql.credential);
 
 	if (relmq__known_set(&s->database, code, &err))
 		code = read_basics(&db, s, &err);

@@ -124,4 +124,7 @@ static inline void relmq__field_name(relmq__name *to, MYSQL_RES *res, MYSQL_ROW 
 		memcpy(to->text, row[column], to->len);
 }
 
+/** login.c: for a login that a server has refused. `of_password`: the password may be the cause. */
+relmq__seen_login relmq__inspect_refusal(bool of_password, const char *password_file, const char *credential);
+
 #endif

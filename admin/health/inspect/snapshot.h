@@ -287,6 +287,13 @@ typedef struct relmq__counts {
 	bool inbox_is_estimated; /* and the count of processing ids is a lower bound */
 } relmq__counts;
 
+/** Whether a server has answered, and refused the inspection's login. */
+typedef struct relmq__seen_login {
+	bool is_refused;
+	bool blames_file;   /* the server has refused a password that a file holds */
+	int64_t file_age_s; /* since that file was written */
+} relmq__seen_login;
+
 typedef struct relmq__snapshot {
 	const relmq__settings *settings;
 	int64_t clock_us; /* since 1970, by the database's clock; without a database by this machine's */
@@ -294,6 +301,7 @@ typedef struct relmq__snapshot {
 	relmq__known database;    /* known: a session was opened */
 	relmq__hosts database_at; /* the server of that session, or the last that was tried */
 	bool read_only;
+	relmq__seen_login database_login, broker_login;
 	bool no_session; /* the server or the account has reached its limit of sessions */
 	struct {
 		relmq__known part; /* not known on a read-only server, which takes no commits */

@@ -15,6 +15,7 @@ list(APPEND relmq_admin_sources
     admin/health/inspect/inspect.c
     admin/health/inspect/latest.c
     admin/health/inspect/locks.c
+    admin/health/inspect/login.c
     admin/health/inspect/no_broker.c
     admin/health/inspect/no_route.c
     admin/health/inspect/partitions.c

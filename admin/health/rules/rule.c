@@ -156,11 +156,14 @@ static const char *listed_cause(const relmq__evaluation *e, const char *subject)
  * part inherits the text `why` from its server, so the texts are compared. */
 static const char *server_cause(const relmq__snapshot *s, const char *why)
 {
+	const char *of_database = s->database_login.is_refused ? "database-login-refused" : "database-down";
+	const char *of_broker = s->broker_login.is_refused ? "broker-login-refused" : "broker-down";
+
 	if (!s->tables.known && strcmp(why, s->tables.why) == 0)
-		return s->tables_differ ? "schema-differs" : "database-down";
+		return s->tables_differ ? "schema-differs" : of_database;
 	if (s->read_only && strcmp(why, s->relays.part.why) == 0)
 		return "database-read-only";
-	return !s->broker.known && strcmp(why, s->broker.why) == 0 ? "broker-down" : NULL;
+	return !s->broker.known && strcmp(why, s->broker.why) == 0 ? of_broker : NULL;
 }
 
 static void free_texts(relmq__finding *f)

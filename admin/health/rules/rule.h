@@ -111,7 +111,8 @@ relmq__age relmq__evaluation_ago(const relmq__evaluation *e, int64_t at_ms);
 
 /* servers.c */
 relmq__rule_fn relmq__find_schema_differs, relmq__find_database_down, relmq__find_database_read_only,
-    relmq__find_setting_unsafe, relmq__find_fallback, relmq__find_broker_down;
+    relmq__find_setting_unsafe, relmq__find_fallback, relmq__find_broker_down, relmq__find_database_login_refused,
+    relmq__find_broker_login_refused;
 /* versions.c */
 relmq__rule_fn relmq__find_schema_behind;
 /* broker.c */

@@ -7,24 +7,31 @@
 #define LIST_CONSUMERS "rabbitmqctl list_consumers --vhost ^"
 #define LIST_QUEUES    "rabbitmqctl list_queues --vhost ^ name messages_ready messages_unacknowledged"
 
+#define NO_DATABASE    "database-down", "database-login-refused"
+#define NO_BROKER      "broker-down", "broker-login-refused"
+
 #define RELAY_CAUSES                                                                                            \
 	"schema-differs", "database-read-only", "no-relay", "clock-behind", "relay-no-broker", "relay-blocked", \
 	    "relay-fails"
-#define QUEUE_CAUSES                                                                            \
-	"database-read-only", "broker-down", "queue-missing", "queue-no-leader", "no-consumer", \
-	    "partition-no-consumer", "statement-fails", "queue-paused"
+#define QUEUE_CAUSES                                                                                                 \
+	"database-read-only", NO_BROKER, "queue-missing", "queue-no-leader", "no-consumer", "partition-no-consumer", \
+	    "statement-fails", "queue-paused"
 
 const relmq__rule relmq__rules[] = {
 	{ "schema-differs", RELMQ__OF_TABLE, relmq__find_schema_differs, MOVES, "@ is not as relmq needs it",
 	    "relmq migrate", { NULL } },
 	{ "database-down", RELMQ__OF_WHOLE, relmq__find_database_down, STANDS_STILL, "The database cannot be used",
 	    "relmq --show-config", { "schema-differs" } },
+	{ "database-login-refused", RELMQ__OF_WHOLE, relmq__find_database_login_refused, STANDS_STILL,
+	    "The database runs, but refuses the login", "relmq --show-config", { NULL } },
 	{ "database-read-only", RELMQ__OF_WHOLE, relmq__find_database_read_only, STANDS_STILL,
 	    "The database is read-only", RELMQ__MYSQL "SELECT @@hostname, @@read_only, @@innodb_read_only", { NULL } },
 	{ "database-unfit", RELMQ__OF_WHOLE, relmq__find_database_unfit, MOVES, "The database is not fit for relmq",
 	    RELMQ__MYSQL "SELECT VERSION(), @@GLOBAL.binlog_format", { NULL } },
 	{ "broker-down", RELMQ__OF_WHOLE, relmq__find_broker_down, STANDS_STILL, "The broker cannot be used",
 	    "rabbitmq-diagnostics status", { NULL } },
+	{ "broker-login-refused", RELMQ__OF_WHOLE, relmq__find_broker_login_refused, STANDS_STILL,
+	    "The broker runs, but refuses the login", "relmq --show-config", { NULL } },
 	{ "broker-differs", RELMQ__OF_ANY_QUEUE, relmq__find_broker_differs, MOVES, "Programs disagree on the broker",
 	    RELMQ__NO_COMMAND, { NULL } },
 	{ "vhost-differs", RELMQ__OF_WHOLE, relmq__find_vhost_differs, MOVES, "Programs disagree on the virtual host",
@@ -40,12 +47,12 @@ const relmq__rule relmq__rules[] = {
 	{ "clock-behind", RELMQ__OF_WHOLE, relmq__find_clock_behind, STANDS_STILL, "The database's clock has gone back",
 	    RELMQ__MYSQL "SELECT NOW(), shard, owner, expires_at FROM outbox_lease", { "no-relay" } },
 	{ "relay-no-broker", RELMQ__OF_RELAY, relmq__find_relay_no_broker, STANDS_STILL,
-	    "Relay @ is not connected to the broker", "relmq-publisher --show-config", { "broker-down" } },
+	    "Relay @ is not connected to the broker", "relmq-publisher --show-config", { NO_BROKER } },
 	{ "relay-makes-way", RELMQ__OF_RELAY, relmq__find_relay_makes_way, MOVES,
-	    "Relay @ is not connected to the broker", "relmq-publisher --show-config", { "broker-down" } },
+	    "Relay @ is not connected to the broker", "relmq-publisher --show-config", { NO_BROKER } },
 	{ "relay-blocked", RELMQ__OF_RELAY, relmq__find_relay_blocked, STANDS_STILL,
 	    "A memory or disk alarm of the broker blocks relay @", "rabbitmq-diagnostics alarms",
-	    { "broker-down", "relay-no-broker" } },
+	    { NO_BROKER, "relay-no-broker" } },
 	{ "relay-fails", RELMQ__OF_RELAY, relmq__find_relay_fails, STANDS_STILL, "A statement of relay @ keeps failing",
 	    RELMQ__NO_COMMAND, { "schema-differs", "database-read-only" } },
 	{ "destination-paused", RELMQ__OF_DESTINATION, relmq__find_destination_paused, MOVES, "Sending to @ is paused",
@@ -82,7 +89,7 @@ const relmq__rule relmq__rules[] = {
 	{ "connections-lacking", RELMQ__OF_QUEUE, relmq__find_connections_lacking, MOVES,
 	    "A consumer of @ lacks broker connections", "rabbitmqctl list_connections vhost user channels", { NULL } },
 	{ "no-consumer", RELMQ__OF_QUEUE, relmq__find_no_consumer, STANDS_STILL, "Queue @ has no consumer",
-	    "relmq-consumer", { "database-down", "database-read-only", "queue-missing", "sessions-lacking" } },
+	    "relmq-consumer", { NO_DATABASE, "database-read-only", "queue-missing", "sessions-lacking" } },
 	{ "partition-no-consumer", RELMQ__OF_QUEUE, relmq__find_partition_no_consumer, STANDS_STILL,
 	    "Partitions of @ have no consumer", LIST_CONSUMERS,
 	    { "database-read-only", "queue-missing", "queue-no-leader", "sessions-lacking", "connections-lacking",
@@ -90,7 +97,7 @@ const relmq__rule relmq__rules[] = {
 	{ "statement-fails", RELMQ__OF_QUEUE, relmq__find_statement_fails, MOVES,
 	    "The database refuses a statement of the handler of @", RELMQ__LIST_WAITING, { NULL } },
 	{ "queue-paused", RELMQ__OF_QUEUE, relmq__find_queue_paused, MOVES, "Messages of @ wait for their handler",
-	    RELMQ__LIST_WAITING, { "broker-down", "queue-missing", "no-consumer", "statement-fails" } },
+	    RELMQ__LIST_WAITING, { NO_BROKER, "queue-missing", "no-consumer", "statement-fails" } },
 	{ "pause-ignored", RELMQ__OF_ANY_QUEUE, relmq__find_pause_ignored, MOVES,
 	    "A consumer of @ goes on, although the queue is paused by hand", "relmq queue pause @", { NULL } },
 	{ "message-stuck", RELMQ__OF_QUEUE, relmq__find_message_stuck, MOVES, "A message of @ is stuck", "relmq trace",
@@ -122,7 +129,7 @@ const relmq__rule relmq__rules[] = {
 	    { QUEUE_CAUSES, "broker-differs", "stranded", "sessions-lacking", "message-stuck", "resize-stuck",
 	        "partition-full", "retrying", "keys-held" } },
 	{ "latency", RELMQ__OF_QUEUE, relmq__find_latency, MOVES, "Messages of @ take effect late", LIST_QUEUES,
-	    { RELAY_CAUSES, "broker-down", "rows-old", "queue-missing", "queue-no-leader", "no-consumer",
+	    { RELAY_CAUSES, NO_BROKER, "rows-old", "queue-missing", "queue-no-leader", "no-consumer",
 	        "partition-no-consumer", "statement-fails", "queue-paused", "message-stuck", "resize-stuck",
 	        "partition-full", "retrying", "queue-growing", "keys-held", "standstill" } },
 	{ "saga-stuck", RELMQ__OF_SAGA, relmq__find_saga_stuck, MOVES, "Sagas of the kind @ are stuck",
@@ -156,7 +163,7 @@ const relmq__rule relmq__rules[] = {
 	    RELMQ__NO_COMMAND, { NULL } },
 	{ "audit-stalled", RELMQ__OF_ANY_QUEUE, relmq__find_audit_stalled, MOVES,
 	    "The audit of @ cannot go on, so a loss would not be named", "relmq audit",
-	    { "schema-differs", "schema-behind", "database-read-only", "broker-down", "broker-differs", "queue-missing",
+	    { "schema-differs", "schema-behind", "database-read-only", NO_BROKER, "broker-differs", "queue-missing",
 	        "queue-stranger", "queue-no-leader", "no-consumer", "partition-no-consumer", "stranded",
 	        "standstill" } },
 	{ "cannot-check", RELMQ__OF_WHOLE, relmq__find_cannot_check, MOVES, "Some problems cannot be checked",
@@ -168,6 +175,7 @@ const relmq__rule relmq__rules[] = {
 
 const relmq__rule_variant relmq__rules_without_broker[] = {
 	{ .name = "broker-down" },
+	{ .name = "broker-login-refused" },
 	{ "relay-no-broker", .sentence = NO_WAY_TO_QUEUES },
 	{ "relay-makes-way", .sentence = NO_WAY_TO_QUEUES },
 	{ .name = "relay-blocked" },

@@ -49,7 +49,7 @@ void relmq__find_schema_differs(relmq__evaluation *e)
 
 void relmq__find_database_down(relmq__evaluation *e)
 {
-	if (e->snapshot->tables.known)
+	if (e->snapshot->tables.known || e->snapshot->database_login.is_refused)
 		return;
 
 	e->no_cause = !e->snapshot->tables_differ;
@@ -64,6 +64,24 @@ void relmq__find_database_down(relmq__evaluation *e)
 	if (e->snapshot->wrong_schema)
 		relmq__evaluation_advise(e, "relmq setup");
 	relmq__evaluation_yes(e, 0, RELMQ__OWN, e->snapshot->tables.why);
+}
+
+/* A new process knows only the file's present password, so it cannot tell a rotation from a mistake. */
+static void say_refused(relmq__evaluation *e, const relmq__seen_login *login, const char *why)
+{
+	if (login->blames_file)
+		relmq__evaluation_yes(e, 0,
+		    "the password's file, written %s ago, is newer than the server's password, or wrong; give the account "
+		    "that password, or put the former one back; a program that was running keeps the former one until it "
+		    "ends (" RELMQ__OWN ")",
+		    relmq__age_of(login->file_age_s).text, why);
+	else if (login->is_refused)
+		relmq__evaluation_yes(e, 0, RELMQ__OWN, why);
+}
+
+void relmq__find_database_login_refused(relmq__evaluation *e)
+{
+	say_refused(e, &e->snapshot->database_login, e->snapshot->tables.why);
 }
 
 void relmq__find_database_read_only(relmq__evaluation *e)
@@ -105,6 +123,11 @@ void relmq__find_fallback(relmq__evaluation *e)
 
 void relmq__find_broker_down(relmq__evaluation *e)
 {
-	if (!e->snapshot->broker.known)
+	if (!e->snapshot->broker.known && !e->snapshot->broker_login.is_refused)
 		relmq__evaluation_yes(e, 0, RELMQ__OWN, e->snapshot->broker.why);
+}
+
+void relmq__find_broker_login_refused(relmq__evaluation *e)
+{
+	say_refused(e, &e->snapshot->broker_login, e->snapshot->broker.why);
 }

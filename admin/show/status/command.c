@@ -78,12 +78,17 @@ static bool fails_by_problem(const options *o, const relmq__findings *findings)
 	return o->only_problems && relmq__findings_set_exit_status(findings);
 }
 
-/* Has the reader of the error just read its cause, in the problem database-down? */
+static const char *problem_of_database(const relmq__snapshot *s)
+{
+	return s->database_login.is_refused ? "database-login-refused" : "database-down";
+}
+
+/* Has the reader of the error just read its cause, in the database's problem? */
 static bool has_shown_cause(const options *o, const relmq__snapshot *s, const relmq__findings *findings)
 {
 	if (o->json || s->wrong_schema || !relmq__program_has_one_output())
 		return false;
-	return relmq__findings_answer(findings, "database-down", "") == RELMQ__YES;
+	return relmq__findings_answer(findings, problem_of_database(s), "") == RELMQ__YES;
 }
 
 /* Without --problems or a name, only a failure of the database and --max-age give the status 1. */
@@ -97,7 +102,7 @@ static int exit_status(const options *o, const relmq__snapshot *s, const relmq__
 		    s->differences.items[0].table);
 	if (!s->tables.known && has_shown_cause(o, s, findings))
 		return relmq__program_fail(
-		    "status: the database's part is missing; the problem database-down says why");
+		    "status: the database's part is missing; the problem %s says why", problem_of_database(s));
 	if (!s->tables.known)
 		return relmq__program_fail("status: %s", s->tables.why);
 	if (s->counts.error[0] != '\0')

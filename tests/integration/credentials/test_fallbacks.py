@@ -84,6 +84,40 @@ class Running(Case):
         self.shows_none()
         self.stop(*daemons)
 
+    def test_a_server_that_refuses_a_newer_file_is_not_down(self):
+        """Unlike a daemon that runs, status and a new `relmq serve` do not know the former password."""
+        def problems():
+            status = self.launch("relmq", "status", "--json", "--problems")
+            status.wait()
+            return {each["name"]: each["sentence"]
+                    for each in json.JSONDecoder().raw_decode(status.log()[status.log().index("{"):])[0]["problems"]}
+
+        consumer = self.launch_consumer()
+        self.save("rabbitmq", "second")
+        self.shows("former-password", "rabbitmq")
+        self.assertEqual(list(problems()), ["broker-login-refused", "fallback"])
+
+        self.save("mysql", "second")
+        said = problems()
+        self.assertEqual(list(said), ["database-login-refused", "broker-login-refused"])
+        for sentence in said.values():
+            self.assertRegex(sentence, r"runs, but refuses the login: the password's file, written \d+s ago, is newer")
+            self.assertNotIn("second", sentence)
+
+        self.configure(alerts={"after": "0s", "command": ["sh", "-c", "cat >>alerts"]})
+        serve = self.await_page(self.launch("relmq", "serve"))
+        self.until(lambda: self.get("/").text.count("is newer than the server"), 2)
+        self.assertEqual([each["name"] for each in json.loads(self.get("/health").text)["problems"]], list(said))
+        alerts = self.folder / "alerts"
+        self.until(lambda: alerts.exists() and all(name in alerts.read_text() for name in said))
+        self.assertIn("is newer than the server", alerts.read_text())
+
+        self.sql(f"ALTER USER {self.name} IDENTIFIED BY 'second'")
+        self.set_broker_password("second")
+        self.until(lambda: "login-refused" not in self.get("/health").text)
+        self.assertNotIn("-down", alerts.read_text())
+        self.stop(serve, consumer)
+
     def test_the_account_gets_its_new_password_between_two_logins(self):
         hold = self.folder / "hold"
         consumer = self.launch("relmq-consumer", fail=f"{OFTEN},db.login_refused=hold:{hold}@0")

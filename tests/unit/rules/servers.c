@@ -94,11 +94,23 @@ RULE(database_down, "")
 	NO_IF(read_only());
 	GIVEN(MISSING(s->tables));
 	YES(UNREADABLE, .command = "relmq --show-config", .flow = STANDS_STILL);
+	NO_IF(s->database_login.is_refused = true);
 	YES_IF((s->wrong_schema = true), UNREADABLE, .command = "relmq setup");
 	YES_IF((s->no_session = true), "the server runs ... raise the limit, or lower consumer.workers",
 	    .command = MYSQL_RUNS("SELECT @@max_connections, @@max_user_connections; SHOW PROCESSLIST"));
 	HIDDEN_IF("schema-differs", table_differs("message_outbox"), tables_unusable(), the.subject = "");
 	YES_IF((table_differs("message_outbox"), the.difference.unusable = true, the.subject = ""), UNREADABLE);
+}
+
+RULE(database_login_refused, "")
+{
+	rule_is_always_known();
+	GIVEN(MISSING(s->tables));
+	NO_IF(0);
+	GIVEN(s->database_login.is_refused = true);
+	YES(UNREADABLE, .command = "relmq --show-config", .flow = STANDS_STILL);
+	YES_IF((s->database_login.blames_file = true, s->database_login.file_age_s = 5),
+	    "written 5s ago, is newer than the server's password");
 }
 
 RULE(database_read_only, "")
@@ -115,5 +127,16 @@ RULE(broker_down, "")
 	GIVEN(broker_down());
 	YES(BROKER_IS_DOWN, .command = "rabbitmq-diagnostics status", .flow = STANDS_STILL);
 	NO_IF(s->broker.known = true);
+	NO_IF(s->broker_login.is_refused = true);
 	NO_IF(without_broker());
+}
+
+RULE(broker_login_refused, "")
+{
+	rule_is_always_known();
+	GIVEN(broker_down());
+	NO_IF(0);
+	GIVEN(s->broker_login.is_refused = true);
+	YES(BROKER_IS_DOWN, .command = "relmq --show-config", .flow = STANDS_STILL);
+	YES_IF((s->broker_login.blames_file = true), "is newer than the server's password");
 }
