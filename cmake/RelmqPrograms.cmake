@@ -15,6 +15,7 @@ set(relmq_programs "")
 
 # What needs libcurl is not part of the library, so that applications do not need it.
 set(relmq_http_client ${CMAKE_CURRENT_SOURCE_DIR}/common/http/client.c
+    ${CMAKE_CURRENT_SOURCE_DIR}/common/http/diagnosis.c
     ${CMAKE_CURRENT_SOURCE_DIR}/common/http/tls_files.c)
 set(relmq_exporter ${relmq_http_client} common/spans/exporter.c common/spans/otel.c)
 

@@ -387,6 +387,27 @@ static const char *explain_no_tls(const relmq__mysql_settings *s)
 	       "mysql.tls.enabled = false, in a URL ?ssl-mode=DISABLED";
 }
 
+/* The capabilities come with the server's greeting. A server that greets with an error, such as "too many
+ * connections", has another number. libmariadb takes the greeting of the X protocol for one that offers no TLS. */
+static bool lacks_greeting(MYSQL *mysql)
+{
+	unsigned number = mysql_errno(mysql);
+	bool has_misread = number == CR_SERVER_LOST || number == CR_VERSION_ERROR || number == CR_MALFORMED_PACKET ||
+	    number == CR_SSL_CONNECTION_ERROR;
+	return has_misread && mysql->server_capabilities == 0;
+}
+
+static relmq_code fail_without_greeting(relmq__db *db, const char *doing, relmq__error *err)
+{
+	relmq_code code = fail_last(db, doing, err);
+	if (err != NULL)
+		(void) relmq__fit_text(err->text, sizeof(err->text),
+		    "%s; the server does not greet as MySQL: check that the database runs, and that this is its classic "
+		    "port (usually 3306), not that of the X protocol (33060) or of another server",
+		    err->text);
+	return code;
+}
+
 static relmq_code log_in(relmq__db *db, const relmq__login *login, const relmq__tls_settings *tls, relmq__error *err)
 {
 	char doing[320];
@@ -426,6 +447,8 @@ static relmq_code log_in(relmq__db *db, const relmq__login *login, const relmq__
 		return fail_as(db, CR_AUTH_PLUGIN_CANNOT_LOAD, "HY000", doing,
 		    "the server asks for the password in cleartext: set mysql.tls.enabled to true, or use a socket",
 		    err);
+	if (!connected && lacks_greeting(db->mysql))
+		return fail_without_greeting(db, doing, err);
 	if (!connected)
 		return fail_last(db, doing, err);
 

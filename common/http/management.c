@@ -11,6 +11,7 @@
 #include "base/loops.h"
 #include "base/redact.h"
 #include "base/shipped.h"
+#include "http/diagnosis.h"
 #include "settings/expiry.h"
 
 enum {
@@ -20,8 +21,17 @@ enum {
 	HTTP_BAD_REQUEST = 400,
 	HTTP_FORBIDDEN = 403,
 	HEADERS_TOO_LARGE = 431,
+	HTTP_BAD_GATEWAY = 502,
 	PAGES_MAX = 1000
 };
+
+#define RIGHT_URL                                                                                                   \
+	"it must be the address of the broker's management page, such as http://HOST:15672, which needs the plugin" \
+	" rabbitmq_management"
+
+#define KEEP_SLASHES                                                                                                 \
+	"let the proxy pass the path as it came: in nginx, write proxy_pass without a path, and give the broker the" \
+	" prefix as management.path_prefix; in Apache, set AllowEncodedSlashes NoDecode and nocanon"
 
 void relmq__management_open(relmq__management *m, const relmq__rabbitmq_settings *broker, int64_t deadline_ms)
 {
@@ -146,22 +156,58 @@ static bool explain_oauth(const relmq__management *m, const json_t *answer, relm
 
 static relmq_code fail_unexpected(relmq__error *err)
 {
-	return relmq__fail(err, RELMQ_EBROKER, 0, "rabbitmq.management_url does not answer like the management API");
+	return relmq__fail(
+	    err, RELMQ_EBROKER, 0, "rabbitmq.management_url does not answer like the management API; " RIGHT_URL);
 }
 
-static relmq_code check_response(
-    relmq__management_request r, CURLcode code, int status, const json_t *answer, relmq__error *err)
+static relmq_code fail_without_answer(relmq__management_request r, CURLcode code, relmq__error *err)
+{
+	char cause[RELMQ__DIAGNOSIS_SIZE];
+	if (code == CURLE_WRITE_ERROR)
+		return relmq__fail(
+		    err, RELMQ_EBROKER, 0, "rabbitmq.management_url answers with more than 16 MiB of %s", r.resource);
+
+	bool is_about_tls = code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CONNECT_ERROR;
+	return relmq__fail(err, RELMQ_EBROKER, RELMQ_F_RETRY, "no answer from rabbitmq.management_url: %s%s",
+	    relmq__http_diagnose_failure(code, "rabbitmq.tls.ca_file", cause), is_about_tls ? "" : "; " RIGHT_URL);
+}
+
+/* The API's own refusal is JSON with "error" or "reason", or else empty. It never redirects a right URL, and has no
+ * server behind it. */
+static bool is_from_other_server(long status, const relmq__buf *body, const json_t *answer)
+{
+	if (status < HTTP_REDIRECT || status == HEADERS_TOO_LARGE)
+		return false;
+	if (json_object_get(answer, "error") != NULL || json_object_get(answer, "reason") != NULL)
+		return false;
+	return body->len > 0 || status < HTTP_BAD_REQUEST || status >= HTTP_BAD_GATEWAY;
+}
+
+static bool has_slash(relmq__management_request r)
+{
+	return (r.vhost != NULL && strchr(r.vhost, '/') != NULL) || (r.name != NULL && strchr(r.name, '/') != NULL);
+}
+
+/* Call before the handle sends another request. */
+static relmq_code fail_by_other_server(
+    relmq__management *m, relmq__management_request r, long status, const relmq__buf *body, relmq__error *err)
+{
+	char text[RELMQ__DIAGNOSIS_SIZE];
+	const char *cause = relmq__http_diagnose_answer(m->easy, body->len > 0 ? body->data : "", text);
+
+	if (cause == NULL && has_slash(r))
+		cause =
+		    "the answer is that of a proxy or another server; check the URL's path, and since a name has a /, " KEEP_SLASHES;
+	if (cause == NULL)
+		cause = "the answer is that of a proxy or another server; " RIGHT_URL;
+	return relmq__fail(err, RELMQ_EBROKER, 0, "rabbitmq.management_url answers HTTP %ld: %s", status, cause);
+}
+
+static relmq_code check_response(relmq__management_request r, int status, const json_t *answer, relmq__error *err)
 {
 	char reason[RELMQ__REDACTED_MAX + 1];
 	const char *said = json_string_value(json_object_get(answer, "reason"));
 	(void) snprintf(reason, sizeof(reason), "%s", said != NULL ? said : "");
-
-	if (code == CURLE_WRITE_ERROR)
-		return relmq__fail(
-		    err, RELMQ_EBROKER, 0, "rabbitmq.management_url answers with more than 16 MiB of %s", r.resource);
-	if (code != CURLE_OK)
-		return relmq__fail(err, RELMQ_EBROKER, RELMQ_F_RETRY, "no answer from rabbitmq.management_url: %s",
-		    curl_easy_strerror(code));
 
 	if (status == HEADERS_TOO_LARGE)
 		return relmq__fail_from(err, RELMQ_EBROKER, 0, RELMQ_FROM_LIB, status,
@@ -216,14 +262,10 @@ static void follow_password(relmq__management *m)
 		restart_login(m);
 }
 
-relmq_code relmq__management_ask(relmq__management *m, relmq__management_request r, json_t **answer, relmq__error *err)
+static relmq_code send_request(relmq__management *m, relmq__management_request r, json_t **answer, relmq__error *err)
 {
 	long status = 0;
 	relmq__buf url = { 0 }, body = { .max = ANSWER_MAX_BYTES };
-
-	follow_password(m);
-	if (m->base_len == 0)
-		m->base_len = find_base(m);
 
 	relmq__buf_addf(&url, "%.*s/api/%s", (int) m->base_len, m->broker->management_url, r.resource);
 	add_part(&url, r.vhost);
@@ -251,8 +293,19 @@ relmq_code relmq__management_ask(relmq__management *m, relmq__management_request
 		restart_login(m);
 
 	json_t *root = json_loadb(body.data, body.len, 0, NULL);
-	m->about_oauth = is_refused && explain_oauth(m, root, err);
-	relmq_code code = m->about_oauth ? RELMQ_EBROKER : check_response(r, sent, (int) status, root, err);
+	relmq_code code = RELMQ_EBROKER;
+	m->about_oauth = false;
+
+	if (sent != CURLE_OK)
+		code = fail_without_answer(r, sent, err);
+	else if (is_from_other_server(status, &body, root))
+		code = fail_by_other_server(m, r, status, &body, err);
+	else if (is_refused && explain_oauth(m, root, err))
+		m->about_oauth = true;
+	else
+		code = check_response(r, (int) status, root, err);
+
+	m->has_answered |= code == RELMQ_OK;
 	if (answer != NULL)
 		*answer = code == RELMQ_OK ? json_incref(root) : NULL;
 
@@ -261,6 +314,64 @@ relmq_code relmq__management_ask(relmq__management *m, relmq__management_request
 	relmq__buf_free(&url);
 	relmq__buf_free(&body);
 	return code;
+}
+
+/* A proxy that decodes %2F changes what a request means, often without an error: for the policies of the virtual host
+ * "/", the API then lists those of all virtual hosts. The API knows "whoami%2F" only if it arrives as "whoami/". */
+static relmq_code check_slashes(relmq__management *m, relmq__error *err)
+{
+	relmq__error why = {};
+	json_t *me = NULL;
+	relmq_code code = send_request(m, (relmq__management_request){ .resource = "whoami%2F" }, &me, &why);
+	bool decodes = json_object_get(me, "tags") != NULL;
+	json_decref(me);
+
+	if (decodes)
+		return relmq__fail(err, RELMQ_EBROKER, 0,
+		    "a proxy before rabbitmq.management_url turns %%2F into /, so the API would mistake a name with a /, "
+		    "such as the virtual host \"/\"; " KEEP_SLASHES);
+	if (code != RELMQ_OK && (why.flags & RELMQ_F_RETRY) != 0) {
+		*err = why;
+		return code;
+	}
+
+	/* After any other answer, the request itself will meet the same obstacle, and name it. */
+	m->keeps_slashes = why.native == RELMQ__HTTP_NOT_FOUND;
+	return RELMQ_OK;
+}
+
+/* The API answers a wrong path as it answers for a queue that is missing. "whoami" is never missing. */
+static bool has_right_path(relmq__management *m)
+{
+	relmq__error why = {};
+	json_t *me = NULL;
+	relmq_code code = send_request(m, (relmq__management_request){ .resource = "whoami" }, &me, &why);
+
+	json_decref(me);
+	return code == RELMQ_OK || why.native != RELMQ__HTTP_NOT_FOUND;
+}
+
+relmq_code relmq__management_ask(relmq__management *m, relmq__management_request r, json_t **answer, relmq__error *err)
+{
+	if (answer != NULL)
+		*answer = NULL;
+
+	follow_password(m);
+	if (m->base_len == 0)
+		m->base_len = find_base(m);
+
+	relmq_code code = has_slash(r) && !m->keeps_slashes ? check_slashes(m, err) : RELMQ_OK;
+	if (code != RELMQ_OK)
+		return code;
+
+	code = send_request(m, r, answer, err);
+	bool may_be_wrong_path = code != RELMQ_OK && err->native == RELMQ__HTTP_NOT_FOUND && !m->has_answered;
+	if (!may_be_wrong_path || has_right_path(m))
+		return code;
+
+	return relmq__fail(err, RELMQ_EBROKER, 0,
+	    "rabbitmq.management_url answers HTTP 404: the API is not under this path; write the address of the "
+	    "management page itself, and give the broker a prefix that a proxy passes on as management.path_prefix");
 }
 
 static relmq_code read_page(

@@ -22,8 +22,10 @@ typedef struct relmq__management {
 	size_t base_len;     /* of the part of management_url before /api; 0: not known yet */
 	CURL *easy;
 	relmq__login login;
-	bool sends_basic; /* a token too goes by the scheme Basic, because only that has worked */
-	bool about_oauth; /* the last 401 concerns a token or the lack of one, and its error says what to do */
+	bool sends_basic;   /* a token too goes by the scheme Basic, because only that has worked */
+	bool about_oauth;   /* the last 401 concerns a token or the lack of one, and its error says what to do */
+	bool has_answered;  /* the API itself has answered a request, so management_url has the right path */
+	bool keeps_slashes; /* no proxy turns %2F into a slash */
 	relmq__file_version password_file;
 } relmq__management;
 
@@ -43,7 +45,8 @@ void relmq__management_close(relmq__management *m);
 
 /** Sends one request. The caller frees `*answer`, which is NULL after a failure. Pass NULL as `answer` for a PUT or
  *  DELETE. `err` is required.
- *  @retval RELMQ_EBROKER `native` is the HTTP status, or 0 without an answer */
+ *  @retval RELMQ_EBROKER `native` is the HTTP status of the API's own answer; or 0, as for that of a proxy. So 404
+ *  means that the thing is missing, and never that the URL is wrong. */
 [[nodiscard]] relmq_code relmq__management_ask(
     relmq__management *m, relmq__management_request r, json_t **answer, relmq__error *err);
 /** Like relmq__management_ask(), for an array of objects that have a `name`. Fetches all pages. */

@@ -229,8 +229,8 @@ static relmq_code fail_connect(const relmq__conn *c, int status, relmq__error *e
 
 	if (why == NULL)
 		return relmq__conn_fail_status(c, status, "connect", err);
-	return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, status, "%s: TLS refused: %s",
-	    where(c, at, sizeof(at)), why);
+	return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, status, "%s: TLS refused: %s%s",
+	    where(c, at, sizeof(at)), why, relmq__tls_remedy(c->tls.verdict));
 }
 
 static relmq_code connect_socket(relmq__conn *c, relmq__error *err)
@@ -280,6 +280,36 @@ static bool make_room_for(amqp_connection_state_t state, size_t password_len)
 	    amqp_tune_connection(state, 0, (int) password_len + LOGIN_BYTES, 0) == AMQP_STATUS_OK;
 }
 
+/* The server's properties come with its first frame. A port for TLS or HTTP only hangs up, and so does a balancer
+ * without a broker, so the cause cannot be told more exactly. */
+static relmq_code fail_without_greeting(const relmq__conn *c, int status, relmq__error *err)
+{
+	(void) relmq__conn_fail_status(c, status, "the server does not greet in AMQP", err);
+	const char *remedy = c->settings->tls.enabled
+	    ? "check that the broker runs, that this is its port for AMQP with TLS (usually 5671) and not that of the "
+	      "management page (15671), and whether it wants a client certificate"
+	    : "check that the broker runs, and that this is its port for AMQP (usually 5672), not that of the "
+	      "management page (15672) or of TLS (5671), which needs amqps:// or rabbitmq.tls.enabled";
+
+	(void) relmq__fit_text(err->text, sizeof(err->text), "%s; %s", err->text, remedy);
+	return RELMQ_EBROKER;
+}
+
+/* RabbitMQ tells only its own log why it refuses a login. */
+static void add_login_remedy(const relmq__conn *c, relmq__error *err)
+{
+	const char *remedy = NULL;
+	if (err->native == AMQP_NOT_ALLOWED)
+		remedy = "rabbitmq.vhost must exist (rabbitmqctl add_vhost), and the account needs permissions in it";
+	else if (err->native == AMQP_ACCESS_REFUSED && strcmp(c->settings->user, "guest") == 0)
+		remedy = "RabbitMQ lets guest in only on its own machine, so use an account of your own";
+	else if (err->native == AMQP_ACCESS_REFUSED)
+		remedy = "check rabbitmq.user and its password";
+
+	if (remedy != NULL)
+		(void) relmq__fit_text(err->text, sizeof(err->text), "%s; %s", err->text, remedy);
+}
+
 static relmq_code log_in(relmq__conn *c, const char *name, const relmq__login *as, relmq__error *err)
 {
 	struct timeval bound = to_timeval(c->settings->connect_timeout_ms);
@@ -301,6 +331,10 @@ static relmq_code log_in(relmq__conn *c, const char *name, const relmq__login *a
 		    "rabbitmq %s wants frames of %d bytes: AMQP's least is %d", c->hosts.text,
 		    amqp_get_frame_max(c->state), AMQP_FRAME_MIN_SIZE);
 
+	bool has_greeted = amqp_get_server_properties(c->state)->num_entries > 0;
+	if (reply.reply_type == AMQP_RESPONSE_LIBRARY_EXCEPTION && !has_greeted)
+		return fail_without_greeting(c, reply.library_error, err);
+
 	char doing[RELMQ__ERROR_TEXT_SIZE];
 	(void) relmq__fit_text(doing, sizeof(doing), "log in as %s%s", c->settings->user, as->remark);
 	/* RabbitMQ hangs up without a word over a frame that is too large for it. */
@@ -308,7 +342,10 @@ static relmq_code log_in(relmq__conn *c, const char *name, const relmq__login *a
 		(void) snprintf(doing, sizeof(doing),
 		    "log in with a token of %zu bytes (is the broker's initial_frame_max at least %zu?)", password_len,
 		    password_len + LOGIN_BYTES);
-	return relmq__conn_fail_reply(c, reply, doing, err);
+
+	relmq_code code = relmq__conn_fail_reply(c, reply, doing, err);
+	add_login_remedy(c, err);
+	return code;
 }
 
 static relmq_code open_as(relmq__conn *c, const char *name, const relmq__login *as, relmq__error *err)

@@ -139,8 +139,25 @@ const char *relmq__tls_reason(int status, int verdict)
 	if (said == 0)
 		return "the server hung up in the TLS handshake";
 	if (ERR_GET_LIB(said) == ERR_LIB_SSL && ERR_GET_REASON(said) == SSL_R_WRONG_VERSION_NUMBER)
-		return "the server does not speak TLS on this port";
+		return "the server does not speak TLS on this port; write its port for TLS, usually 5671, or turn TLS off";
 	return openssl_text();
+}
+
+const char *relmq__tls_remedy(int verdict)
+{
+	switch (verdict) {
+	case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
+	case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
+	case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
+	case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
+	case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
+		return "; name the broker's authority in rabbitmq.tls.ca_file, in a URL ?cacertfile=FILE";
+	case X509_V_ERR_HOSTNAME_MISMATCH:
+	case X509_V_ERR_IP_ADDRESS_MISMATCH:
+		return "; connect by a name that the certificate has, or put that name into rabbitmq.server_name";
+	default:
+		return "";
+	}
 }
 
 static int count_or_status(const SSL *ssl, int result)

@@ -21,6 +21,8 @@ amqp_socket_t *relmq__tls_socket(amqp_connection_state_t state, const relmq__tls
     relmq__tls_session *session, relmq__error *err);
 /** Why the socket failed to open with `status`, for a person; NULL when TLS was not the cause. */
 const char *relmq__tls_reason(int status, int verdict);
+/** What to do about a certificate with this verdict, to follow the reason; or "". */
+const char *relmq__tls_remedy(int verdict);
 
 /** Read and write an open socket past rabbitmq-c, without waiting. With `peeks`, the bytes stay for the next read.
  *  Return the count of bytes, 0 if the socket is not ready, or a status of rabbitmq-c, which is below 0. */

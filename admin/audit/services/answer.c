@@ -99,7 +99,8 @@ static json_t *parse(const char *body, size_t len)
 static void explain_refusal(relmq__service_answer *a, long code, const char *body, size_t len)
 {
 	int line = 0;
-	while ((size_t) line < len && line < (int) sizeof(a->why) && body[line] >= ' ' && body[line] <= '~')
+	bool is_html = len > 0 && body[0] == '<';
+	while (!is_html && (size_t) line < len && line < (int) sizeof(a->why) && body[line] >= ' ' && body[line] <= '~')
 		line++;
 
 	char said[sizeof(a->why) + 1];
@@ -108,7 +109,9 @@ static void explain_refusal(relmq__service_answer *a, long code, const char *bod
 	relmq__proposal_omit(&text, relmq__redact(said), RELMQ__ASK_THAT_SERVICE);
 
 	if (code == 401 || code == 404)
-		(void) snprintf(a->why, sizeof(a->why), "answers HTTP %ld: its url is not that of relmq serve", code);
+		(void) snprintf(a->why, sizeof(a->why),
+		    "answers HTTP %ld: its url is not that of relmq serve; write the address of the page itself, and let a proxy remove its path prefix",
+		    code);
 	else
 		(void) relmq__fit_text(a->why, sizeof(a->why), "answers HTTP %ld%s%s", code, line > 0 ? ": " : "",
 		    text.failed ? "" : relmq__buf_text(&text));

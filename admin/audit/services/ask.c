@@ -3,14 +3,16 @@
 #include <ctype.h>
 #include <stdatomic.h>
 #include <string.h>
+#include <strings.h>
 
 #include "admin/audit/services/answer.h"
 #include "base/clock.h"
 #include "base/fit.h"
 #include "http/client.h"
+#include "http/diagnosis.h"
 #include "settings/renewed.h"
 
-enum { POLL_MS = 100, HEADER_BYTES = 64 << 10 };
+enum { POLL_MS = 100, HEADER_BYTES = 64 << 10, HTTP_BAD_GATEWAY = 502 };
 
 static atomic_bool stopping;
 
@@ -55,21 +57,36 @@ static bool prepare(transfer *t, const relmq__service_settings *s, relmq__questi
 	    (form == NULL || (!form->failed && RELMQ__HTTP_SET(easy, POSTFIELDS, form->data)));
 }
 
+/* Why a proxy has answered in the place of relmq serve, which refuses only in plain text, and never redirects a
+ * service. NULL: the answer may be that of relmq serve, or tells no cause. */
+static const char *blame_proxy(const transfer *t, long status, const char *body, char out[RELMQ__DIAGNOSIS_SIZE])
+{
+	char *type = NULL;
+	(void) curl_easy_getinfo(t->easy, CURLINFO_CONTENT_TYPE, &type);
+
+	bool is_plain = type == NULL || strncasecmp(type, "text/plain", strlen("text/plain")) == 0;
+	bool only_from_proxy = status / 100 == 3 || status == HTTP_BAD_GATEWAY;
+	return is_plain && !only_from_proxy ? NULL : relmq__http_diagnose_answer(t->easy, body, out);
+}
+
 static void conclude(relmq__service_answer *a, relmq__question question, const transfer *t)
 {
 	long status = 0;
-	char limit[RELMQ__DURATION_SIZE];
+	char limit[RELMQ__DURATION_SIZE], text[RELMQ__DIAGNOSIS_SIZE];
 	relmq__duration_text(a->service->timeout_ms, limit);
 
 	*a = (relmq__service_answer){ .service = a->service };
 	bool answers = t->result == CURLE_OK && curl_easy_getinfo(t->easy, CURLINFO_RESPONSE_CODE, &status) == CURLE_OK;
 	const char *body = t->body.len > 0 ? t->body.data : "";
-	a->status = status;
+	const char *by_proxy = answers ? blame_proxy(t, status, body, text) : NULL;
+	a->status = by_proxy == NULL ? status : 0;
 
 	if (answers &&
 	    memmem(body, t->body.len, t->secret, strlen(t->secret)) != NULL) /* relmq serve never does that */
 		(void) snprintf(
 		    a->why, sizeof(a->why), "answers HTTP %ld, and quotes the secret: check its url", status);
+	else if (by_proxy != NULL)
+		(void) relmq__fit_text(a->why, sizeof(a->why), "answers HTTP %ld: %s", status, by_proxy);
 	else if (answers)
 		relmq__answer_read(a, question, status, body, t->body.len);
 	else if (a->service->secret[0] == '\0')
@@ -81,7 +98,7 @@ static void conclude(relmq__service_answer *a, relmq__question question, const t
 		(void) relmq__fit_text(a->why, sizeof(a->why), "does not answer within %s", limit);
 	else
 		(void) relmq__fit_text(a->why, sizeof(a->why), "does not answer: %s",
-		    stopping ? "relmq is stopping" : curl_easy_strerror(t->result));
+		    stopping ? "relmq is stopping" : relmq__http_diagnose_failure(t->result, "its ca_file", text));
 }
 
 void relmq__services_ask(relmq__service_answer *all, size_t count, relmq__question question, const relmq__buf *form)

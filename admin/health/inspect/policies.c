@@ -228,7 +228,9 @@ void relmq__policies_begin(
 	if (code == RELMQ_OK) {
 		v->lacks_nodes = !relmq__cluster_read_nodes(&v->cluster, &api);
 	} else {
-		(void) relmq__fit_text(v->why, sizeof(v->why), "%s", err.text);
+		bool lacks_tag = err.native == RELMQ__HTTP_UNAUTHORIZED && !api.about_oauth;
+		(void) relmq__fit_text(v->why, sizeof(v->why), "%s%s", err.text,
+		    lacks_tag ? "; check the password, and give the user the tag monitoring" : "");
 		json_decref(v->cluster.policies); /* without the operator's, they do not tell what is in force */
 		v->cluster.policies = NULL;
 	}

@@ -413,6 +413,6 @@ void relmq__web_routes_answer(void *routes, relmq__web_request *request)
 	else if (strcmp(request->path, "/live.js") == 0)
 		answer_file(request, "text/javascript; charset=utf-8", relmq__page_script);
 	else if (!answer_for_actions(routes, request))
-		relmq__web_request_refuse(
-		    request, MHD_HTTP_NOT_FOUND, "no such page; there are /, /trace, /metrics and /health");
+		relmq__web_request_refuse(request, MHD_HTTP_NOT_FOUND,
+		    "no such page; there are /, /trace, /metrics and /health, so a proxy must remove its path prefix");
 }
