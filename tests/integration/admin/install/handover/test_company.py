@@ -87,8 +87,13 @@ class Service:
     def until_sql(self, query, expected):
         self.case.until(lambda: self.database.sql(query), str(expected))
 
+    def problems(self):
+        """Resent events are late, and so is any message on a busy machine."""
+        status = json.loads(self.relmq("status", "--json", status=(0, 1)))
+        return [problem for problem in status["problems"] if problem["name"] != "latency"]
+
     def expect_healthy(self):
-        self.case.until(lambda: json.loads(self.relmq("status", "--json", status=(0, 1, 4)))["problems"], [])
+        self.case.until(self.problems, [])
         for process in self.processes:
             self.case.assertIsNone(process.poll(), process.log())
             self.case.assertNotRegex(process.log(), "(?i)denied|ACCESS_REFUSED|lacks")
@@ -185,6 +190,10 @@ class Company(Case):
         self.ledger.until_sql("SELECT SUM(messages) FROM message_counts", booked)
         self.loyalty.until_sql("SELECT COUNT(*), COUNT(DISTINCT n) FROM points", f"{points} {points}")
 
+    def audited(self):
+        said = self.gateway.relmq("status", status=(0, 1))
+        return " ".join(sorted(re.findall(r"(\w+\.payments).*: all accounted for", said))) or said
+
     def test_the_printed_scripts_are_all_that_it_needs(self):
         self.found()
 
@@ -227,7 +236,8 @@ class Company(Case):
         self.pay(23)
         self.refunds.until_sql("SELECT COUNT(*), COUNT(DISTINCT n) FROM refundable", "23 23")
         self.expect_totals(booked=24, points=24)
-        self.until(lambda: "ledger.payments: all accounted for" in self.gateway.relmq("status", status=(0, 1, 4)))
+        self.until(self.audited, "ledger.payments loyalty.payments refunds.payments")
         for service in self.services:
             service.expect_healthy()
+        for service in self.services:
             self.stop(*service.processes)
