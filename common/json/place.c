@@ -1,4 +1,4 @@
-/* json/place.c - scans the text for a common mistake, or for the line of a key. */
+/* json/place.c - scans the text for comments, for a common mistake, or for the line of a key. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -39,10 +39,63 @@ static int column_at(const char *text, const char *at)
 	return column;
 }
 
+/* --- comments ----------------------------------------------------------------------- */
+
+/* The end of the comment that begins at `at`; `at` if none begins there, or if it does not end. */
+static const char *comment_end(const char *at, const char *end)
+{
+	if (starts(at, end, "/*")) {
+		const char *close = memmem(at + 2, (size_t) (end - at - 2), "*/", 2);
+		return close != NULL ? close + 2 : at;
+	}
+
+	if (*at == '#' || starts(at, end, "//"))
+		while (at < end && *at != '\n' && *at != '\r')
+			at++;
+	return at;
+}
+
+void relmq__json_blank_comments(relmq__buf *text)
+{
+	if (text->len == 0)
+		return;
+
+	const char *at = text->data, *end = at + text->len;
+	char *to = text->data; /* behind `at` once a comment had a character of several bytes */
+	char *comma = NULL;    /* the last token, if that is a comma behind a value */
+	char last = '[';       /* the first byte of the last token */
+
+	while (at < end) {
+		const char *behind = comment_end(at, end);
+		if (behind > at) {
+			for (; at < behind; at++)
+				if (((unsigned char) *at & 0xc0) != 0x80)
+					*to++ = *at == '\n' ? '\n' : ' ';
+			continue;
+		}
+
+		if (comma != NULL && (*at == ']' || *at == '}'))
+			*comma = ' ';
+		if (relmq__json_skip_blanks(at, at + 1) == at) {
+			comma = *at == ',' && strchr("[{:,", last) == NULL ? to : NULL;
+			last = *at;
+		}
+
+		behind = starts(at, end, "/*") ? end : step(at, end);
+		while (at < behind)
+			*to++ = *at++;
+	}
+
+	*to = '\0';
+	text->len = (size_t) (to - text->data);
+}
+
 /* --- mistakes ----------------------------------------------------------------------- */
 
-static const char *mistake_at(const char *at, const char *end)
+static const char *mistake_at(const char *at, const char *end, bool is_blanked)
 {
+	if (is_blanked && starts(at, end, "/*"))
+		return "this comment does not end: add */";
 	if (*at == '#' || starts(at, end, "//") || starts(at, end, "/*"))
 		return "a comment is not allowed: remove it";
 	if (*at == '\'' || starts(at, end, "\u201c") || starts(at, end, "\u201e"))
@@ -54,11 +107,12 @@ static const char *mistake_at(const char *at, const char *end)
 
 	const char *next = *at == ',' ? relmq__json_skip_blanks(at + 1, end) : end;
 	if (starts(next, end, "}") || starts(next, end, "]"))
-		return "a trailing comma is not allowed: remove it";
+		return is_blanked ? "a value is missing before this comma"
+		                  : "a trailing comma is not allowed: remove it";
 	return NULL;
 }
 
-bool relmq__json_explain(const char *text, size_t len, json_error_t *e)
+static bool explain(const char *text, size_t len, bool is_blanked, json_error_t *e)
 {
 	const char *end = text + len;
 	if (relmq__json_skip_blanks(text, end) == end) {
@@ -67,7 +121,7 @@ bool relmq__json_explain(const char *text, size_t len, json_error_t *e)
 	}
 
 	for (const char *at = text; at < end && at - text < e->position; at = step(at, end)) {
-		const char *mistake = mistake_at(at, end);
+		const char *mistake = mistake_at(at, end, is_blanked);
 		if (mistake == NULL)
 			continue;
 		(void) snprintf(e->text, sizeof(e->text), "%s", mistake);
@@ -76,6 +130,16 @@ bool relmq__json_explain(const char *text, size_t len, json_error_t *e)
 		return true;
 	}
 	return false;
+}
+
+bool relmq__json_explain(const char *text, size_t len, json_error_t *e)
+{
+	return explain(text, len, false, e);
+}
+
+bool relmq__json_explain_blanked(const char *text, size_t len, json_error_t *e)
+{
+	return explain(text, len, true, e);
 }
 
 /* --- paths -------------------------------------------------------------------------- */

@@ -84,8 +84,11 @@ static int64_t read_value(relmq__args *a, const relmq__option *o, const char *te
 		return read_choice(a, o, text);
 
 	if (o->takes == RELMQ__TAKES_DURATION) {
-		int64_t ms = relmq__duration_ms(text);
-		if (ms < o->min)
+		int64_t ms = -1;
+		const char *why = relmq__duration_parse(text, &ms);
+		if (why != NULL && strpbrk(text, "0123456789") != NULL)
+			refuse(a, "%s takes " DURATION ", not %s: %s", o->name, text, why);
+		else if (ms < o->min)
 			refuse(a, "%s takes " DURATION ", not %s", o->name, text);
 		return ms;
 	}

@@ -512,6 +512,26 @@ static int choose_default_config(call *c)
 	return RELMQ__EXIT_USAGE;
 }
 
+/* Prints every error of a configuration that did not load. `s` has stand-ins, or is zero. */
+static void tell_refusal(call *c, const relmq__settings *s, const relmq__error *err)
+{
+	const relmq__faults *f = &c->from.notes.faults;
+	if (c->mode == CHECK_CONFIG && program->review != NULL)
+		program->review(s, &c->from.notes);
+
+	relmq_log_set(relmq__log_stderr, RELMQ_LOG_WARN, NULL);
+	(void) tell_remarks(c, RELMQ_LOG_WARN);
+	for (size_t i = 0; i < f->count; i++)
+		(void) relmq__program_fail("%s", f->errors[i].text);
+	if (f->has_more)
+		(void) relmq__program_fail("%s: has more errors than these %d", f->file, RELMQ__FAULTS_MAX);
+
+	if (err->code != RELMQ_ECONFIG)
+		(void) relmq__program_fail("%s", err->text);
+	else if (f->count > 1) /* a service manager shows only one line */
+		relmq__daemon_note_error(err->text);
+}
+
 static int with_settings(call *c)
 {
 	relmq__settings s;
@@ -528,9 +548,8 @@ static int with_settings(call *c)
 	unread_secret = c->from.unread.code != RELMQ_OK ? c->from.unread.text : NULL;
 	choose_log_format(c);
 	if (loaded != RELMQ_OK) {
-		relmq_log_set(relmq__log_stderr, RELMQ_LOG_WARN, NULL);
-		(void) tell_remarks(c, RELMQ_LOG_WARN);
-		(void) relmq__program_fail("%s", err.text);
+		tell_refusal(c, &s, &err);
+		relmq__settings_free(&s);
 		return RELMQ__EXIT_USAGE;
 	}
 

@@ -150,7 +150,7 @@ static void apply(const relmq__reload *r, const relmq__settings *fresh, char *re
 	    whole ? "" : "; ", remark);
 }
 
-static relmq_code read_again(const char *file, relmq__settings *fresh, relmq__error *err)
+static relmq_code read_again(const char *file, relmq__settings *fresh, relmq__sources *from, relmq__error *err)
 {
 	struct stat st;
 
@@ -159,10 +159,17 @@ static relmq_code read_again(const char *file, relmq__settings *fresh, relmq__er
 	if (stat(file, &st) == 0 && !S_ISREG(st.st_mode))
 		return relmq__config_refuse(err, file, "only a regular file can be read again");
 
-	relmq__sources from;
-	relmq_code rc = relmq__variables_load(fresh, file, &from, err);
-	relmq__variables_free(&from);
-	return rc;
+	return relmq__variables_load(fresh, file, from, err);
+}
+
+/* `err` is the first error, with their number. */
+static void tell_refusal(
+    const relmq__reload *r, const relmq__error *err, const relmq__faults *f, char remark[RELMQ__STATUS_SIZE])
+{
+	(void) relmq__fit_text(remark, RELMQ__STATUS_SIZE, "the old configuration stays in force: %s", err->text);
+	relmq__log_write(RELMQ_LOG_ERROR, r->subject, "SIGHUP: %s", remark);
+	for (size_t i = 1; i < f->count; i++)
+		relmq__log_write(RELMQ_LOG_ERROR, r->subject, "SIGHUP: error %zu: %s", i + 1, f->errors[i].text);
 }
 
 static void *answer_signals(void *arg)
@@ -171,17 +178,16 @@ static void *answer_signals(void *arg)
 	sigset_t hangup = hangup_only();
 	for (int sig; sigwait(&hangup, &sig) == 0 && !r->stopping;) {
 		relmq__settings fresh = { 0 };
+		relmq__sources from = { 0 };
 		relmq__error err = {};
 		char remark[RELMQ__STATUS_SIZE] = "";
 
 		relmq__service_reloading();
-		if (read_again(r->file, &fresh, &err) != RELMQ_OK) {
-			(void) relmq__fit_text(
-			    remark, sizeof(remark), "the old configuration stays in force: %s", err.text);
-			relmq__log_write(RELMQ_LOG_ERROR, r->subject, "SIGHUP: %s", remark);
-		} else if (!r->stopping) {
+		if (read_again(r->file, &fresh, &from, &err) != RELMQ_OK)
+			tell_refusal(r, &err, &from.notes.faults, remark);
+		else if (!r->stopping)
 			apply(r, &fresh, remark);
-		}
+		relmq__variables_free(&from);
 
 		if (remark[0] != '\0' && r->file != NULL)
 			(void) relmq__fallback_note(

@@ -34,7 +34,7 @@ relmq_code relmq__settings_server_password(const relmq__check_server *server, ch
 }
 
 /* Returns what is wrong with a side of a check, as the rest of the key's path and a reason; or NULL. */
-static const char *side_fault(const relmq__settings *s, const relmq__check_side *side)
+static const char *side_fault(const relmq__settings *s, const relmq__check_side *side, const relmq__faults *f)
 {
 	bool sql = side->sql[0] != '\0';
 	if (sql == (side->command_count > 0))
@@ -45,46 +45,45 @@ static const char *side_fault(const relmq__settings *s, const relmq__check_side 
 		return ".server: only for a side with sql";
 	if (sql && side->directory[0] != '\0')
 		return ".directory: only for a side with a command";
-	if (side->server[0] != '\0' && relmq__settings_server(s, side->server) == NULL)
+	if (side->server[0] != '\0' && relmq__settings_server(s, side->server) == NULL &&
+	    !relmq__faults_touch(f, "reconcile.servers[].name"))
 		return ".server: no entry of reconcile.servers has this name";
 	return NULL;
 }
 
-static relmq_code check_keys(const relmq__settings *s, const char *file, relmq__error *err)
+/* `key` is the side's key in checks[i]. */
+static void complete_side(
+    const relmq__settings *s, relmq__check_side *side, size_t i, const char *key, relmq__faults *f)
+{
+	relmq__error err = {};
+	if (relmq__faults_touch(f, "checks[%zu].%s", i, key))
+		return;
+
+	const char *wrong = side_fault(s, side, f);
+	if (wrong != NULL)
+		relmq__faults_refuse(f, "checks[%zu].%s%s", i, key, wrong);
+	else if (side->command_count > 0)
+		relmq__faults_take(
+		    f, relmq__config_place_command(side->command, &side->directory, f->file, &err), &err);
+}
+
+void relmq__settings_complete_checks(relmq__settings *s, relmq__faults *f)
 {
 	for (size_t i = 0; i < s->reconcile.server_count; i++) {
 		const relmq__check_server *server = &s->reconcile.servers[i];
 		if (relmq__settings_server(s, server->name) != server)
-			return relmq__config_refuse(
-			    err, file, "reconcile.servers[%zu].name: \"%s\" is there twice", i, server->name);
+			relmq__faults_refuse(f, "reconcile.servers[%zu].name: \"%s\" is there twice", i, server->name);
 	}
 
 	for (size_t i = 0; i < s->check_count; i++) {
-		const relmq__check_settings *c = &s->checks[i];
-		const char *expected = side_fault(s, &c->expected), *found = side_fault(s, &c->found);
-
+		relmq__check_settings *c = &s->checks[i];
 		if (c->name[0] == '-' || c->name[strspn(c->name, "abcdefghijklmnopqrstuvwxyz0123456789-_")] != '\0')
-			return relmq__config_refuse(err, file,
+			relmq__faults_refuse(f,
 			    "checks[%zu].name: \"%s\" may have only a-z, 0-9, - and _, and no - in front", i, c->name);
-		if (relmq__settings_check_named(s, c->name) != c)
-			return relmq__config_refuse(err, file, "checks[%zu].name: \"%s\" is there twice", i, c->name);
-		if (expected != NULL)
-			return relmq__config_refuse(err, file, "checks[%zu].expected%s", i, expected);
-		if (found != NULL)
-			return relmq__config_refuse(err, file, "checks[%zu].found%s", i, found);
-	}
-	return RELMQ_OK;
-}
+		else if (relmq__settings_check_named(s, c->name) != c)
+			relmq__faults_refuse(f, "checks[%zu].name: \"%s\" is there twice", i, c->name);
 
-relmq_code relmq__settings_complete_checks(relmq__settings *s, const char *file, relmq__error *err)
-{
-	relmq_code rc = check_keys(s, file, err);
-	for (size_t i = 0; rc == RELMQ_OK && i < s->check_count; i++) {
-		relmq__check_side *expected = &s->checks[i].expected, *found = &s->checks[i].found;
-		if (expected->command_count > 0)
-			rc = relmq__config_place_command(expected->command, &expected->directory, file, err);
-		if (rc == RELMQ_OK && found->command_count > 0)
-			rc = relmq__config_place_command(found->command, &found->directory, file, err);
+		complete_side(s, &c->expected, i, "expected", f);
+		complete_side(s, &c->found, i, "found", f);
 	}
-	return rc;
 }

@@ -26,9 +26,13 @@ typedef struct reader {
 	const char *folder;                 /* where relative paths start */
 	char path[RELMQ__CONFIG_PATH_SIZE]; /* of the current key: consumer.queues[0].queue */
 	relmq__config_notes *notes;         /* or NULL */
-	relmq__error *err;
+	const relmq__config_key *root;      /* the table of the whole file */
+	relmq__faults *faults;              /* NULL: the first error ends the reading */
+	relmq__error *err;                  /* the latest error */
 } reader;
 
+static void free_value(const relmq__config_key *k, char *base);
+static relmq_code go_on(reader *r, relmq_code rc, const relmq__config_key *k, void *at);
 static relmq_code read_value(reader *r, const relmq__config_key *k, json_t *value, void *at);
 static relmq_code read_object(reader *r, const relmq__config_key *table, json_t *object, char *base);
 
@@ -71,8 +75,9 @@ static relmq_code refuse(reader *r, const relmq__config_key *k, json_t *value)
 	if ((k->flags & RELMQ__CONFIG_HIDDEN) == 0)
 		relmq__config_describe(value, is);
 
-	relmq_code rc = relmq__config_refuse(r->err, place(r, NULL), "%s: must be %s, is %s%s", r->path,
-	    allowed.failed ? "valid" : allowed.data, is, relmq__config_advice(k, value));
+	const char *advice = relmq__config_advice(k, value);
+	relmq_code rc = relmq__config_refuse(r->err, place(r, NULL), "%s: must be %s, is %s%s%s", r->path,
+	    allowed.failed ? "valid" : allowed.data, is, advice != NULL ? "; " : "", advice != NULL ? advice : "");
 	relmq__buf_free(&allowed);
 	return rc;
 }
@@ -168,8 +173,13 @@ static relmq_code read_duration(reader *r, const relmq__config_key *k, json_t *v
 	int64_t ms = duration_of(k, value);
 	if (ms < 0)
 		return refuse(r, k, value);
-	if (k->type == RELMQ__CONFIG_DURATION_TEXT)
-		return copy_text(r, json_string_value(value), at);
+
+	if (k->type == RELMQ__CONFIG_DURATION_TEXT) { /* one text for one duration, because texts are compared */
+		char shortest[RELMQ__DURATION_SIZE];
+		relmq__duration_text(ms, shortest);
+		return copy_text(r, shortest, at);
+	}
+
 	*(int64_t *) at = ms;
 	return RELMQ_OK;
 }
@@ -233,6 +243,7 @@ static relmq_code read_list(reader *r, const relmq__config_key *k, json_t *value
 	for (size_t i = 0; rc == RELMQ_OK && i < count; i++) {
 		size_t len = enter_item(r, i);
 		rc = read_value(r, k->sub, json_array_get(value, i), items + i * k->size);
+		rc = go_on(r, rc, k->sub, items + i * k->size);
 		leave(r, len);
 	}
 	return rc;
@@ -319,8 +330,51 @@ static relmq_code read_fallback(reader *r, const relmq__config_key *k, void *at)
 	return rc;
 }
 
-static relmq_code refuse_missing(reader *r, const relmq__config_key *k)
+/* Gives a refused key a value that the checks across keys can read: its default, or else an empty one. */
+static relmq_code put_stand_in(reader *r, const relmq__config_key *k, void *at)
 {
+	if (k->fallback != NULL)
+		return read_fallback(r, k, at);
+
+	relmq_code rc = RELMQ_OK;
+	switch (k->type) {
+	case RELMQ__CONFIG_STRING:
+	case RELMQ__CONFIG_PATH:
+	case RELMQ__CONFIG_SECRET:
+	case RELMQ__CONFIG_DURATION_TEXT:
+		return copy_text(r, "", at);
+	case RELMQ__CONFIG_OBJECT:
+		for (const relmq__config_key *member = k->sub; rc == RELMQ_OK && member->key != NULL; member++)
+			rc = put_stand_in(r, member, (char *) at + member->offset);
+		break;
+	case RELMQ__CONFIG_BOOL:
+	case RELMQ__CONFIG_INT:
+	case RELMQ__CONFIG_DECIMAL:
+	case RELMQ__CONFIG_DURATION:
+	case RELMQ__CONFIG_CHOICE:
+	case RELMQ__CONFIG_LIST:
+		break;
+	}
+	return rc;
+}
+
+/* Follows the reading of the current key, whose result is `rc`. Notes a refusal, and replaces the value. Anything but
+ * RELMQ_OK ends the reading. */
+static relmq_code go_on(reader *r, relmq_code rc, const relmq__config_key *k, void *at)
+{
+	if (rc != RELMQ_ECONFIG || r->faults == NULL || relmq__faults_are_final(r->faults))
+		return rc;
+
+	relmq__faults_add(r->faults, r->path, r->err);
+	free_value(k, (char *) at - k->offset);
+	return relmq__faults_are_final(r->faults) ? rc : put_stand_in(r, k, at);
+}
+
+static relmq_code refuse_missing(reader *r, const relmq__config_key *k, void *at)
+{
+	if (r->faults != NULL && relmq__faults_touch(r->faults, "%s", r->path)) /* an unknown key stands for it */
+		return put_stand_in(r, k, at);
+
 	relmq__buf allowed = { 0 };
 	relmq__config_allowed(k, &allowed);
 	relmq_code rc = relmq__config_refuse(
@@ -329,27 +383,43 @@ static relmq_code refuse_missing(reader *r, const relmq__config_key *k)
 	return rc;
 }
 
-static relmq_code refuse_unknown(reader *r, const relmq__config_key *table, json_t *object)
+/* Notes the error, and puts the keys that may be meant in doubt. */
+static void refuse_unknown(reader *r, const relmq__config_key *table, const char *key)
 {
-	void *iter = json_object_iter(object);
-	for (; iter != NULL; iter = json_object_iter_next(object, iter)) {
+	relmq__buf text = { 0 };
+	relmq__config_meant meant;
+	relmq__config_find_meant(r->root, table, r->path, key, &meant);
+
+	const char *step = relmq__config_removed(key, NULL);
+	if (step != NULL)
+		relmq__buf_addf(&text, "the key \"%s\" is gone: %s", key, step);
+	else
+		relmq__config_unknown(table, key, &meant, &text);
+
+	(void) relmq__config_refuse(r->err, place(r, key), "%s%s%s", r->path, r->path[0] != '\0' ? ": " : "",
+	    text.failed ? "unknown key" : text.data);
+	relmq__buf_free(&text);
+	relmq__faults_add(r->faults, NULL, r->err);
+
+	for (size_t i = 0; i < meant.count; i++) {
+		size_t len = enter(r, meant.paths[i]);
+		relmq__faults_doubt(r->faults, meant.is_inside ? r->path : meant.paths[i]);
+		leave(r, len);
+	}
+}
+
+static relmq_code refuse_unknown_keys(reader *r, const relmq__config_key *table, json_t *object)
+{
+	for (void *iter = json_object_iter(object); iter != NULL; iter = json_object_iter_next(object, iter)) {
 		const char *key = json_object_iter_key(iter);
 		const relmq__config_key *k = table;
 		while (k->key != NULL && strcmp(k->key, key) != 0)
 			k++;
-		if (k->key != NULL)
-			continue;
 
-		relmq__buf text = { 0 };
-		const char *step = relmq__config_removed(key, NULL);
-		if (step != NULL)
-			relmq__buf_addf(&text, "the key \"%s\" is gone: %s", key, step);
-		else
-			relmq__config_unknown(table, key, &text);
-		relmq_code rc = relmq__config_refuse(r->err, place(r, key), "%s%s%s", r->path,
-		    r->path[0] != '\0' ? ": " : "", text.failed ? "unknown key" : text.data);
-		relmq__buf_free(&text);
-		return rc;
+		if (k->key == NULL)
+			refuse_unknown(r, table, key);
+		if (relmq__faults_are_final(r->faults))
+			return RELMQ_ECONFIG;
 	}
 	return RELMQ_OK;
 }
@@ -374,7 +444,7 @@ static relmq_code read_member(reader *r, const relmq__config_key *k, json_t *obj
 	if (value == NULL && (k->flags & RELMQ__CONFIG_REQUIRED) == 0)
 		return read_fallback(r, k, at);
 	if (value == NULL)
-		return object != NULL ? refuse_missing(r, k) : RELMQ_OK;
+		return object != NULL ? refuse_missing(r, k, at) : RELMQ_OK;
 
 	bool empty = json_is_string(value) && json_string_length(value) == 0;
 	if (k->instead != NULL && !empty && json_array_size(json_object_get(object, k->instead)) > 0)
@@ -385,10 +455,11 @@ static relmq_code read_member(reader *r, const relmq__config_key *k, json_t *obj
 /* With `object` NULL, all keys get their defaults and required keys stay zero. */
 static relmq_code read_object(reader *r, const relmq__config_key *table, json_t *object, char *base)
 {
-	relmq_code rc = refuse_unknown(r, table, object);
+	relmq_code rc = refuse_unknown_keys(r, table, object);
 	for (const relmq__config_key *k = table; rc == RELMQ_OK && k->key != NULL; k++) {
 		size_t len = enter(r, k->key);
 		rc = read_member(r, k, object, json_object_get(object, k->key), base + k->offset);
+		rc = go_on(r, rc, k, base + k->offset);
 		leave(r, len);
 	}
 	return rc;
@@ -405,53 +476,65 @@ relmq_code relmq__config_default(const relmq__config_key *table, void *out, relm
 	return rc;
 }
 
-/* Parses the text and reads its keys. Frees `folder`. */
-static relmq_code read_root(reader *r, const relmq__config_key *table, char *folder, void *out)
+/* Parses the text and reads its keys. */
+static relmq_code read_root(reader *r, relmq__buf *text, void *out)
 {
 	json_t *root = NULL;
-	r->folder = folder;
+	relmq_code rc = relmq__config_json(r->file, text, &root, r->err);
+	if (rc != RELMQ_OK)
+		return rc;
 
-	relmq_code rc = relmq__config_json(r->file, r->text, r->len, &root, r->err);
 	if (json_is_string(json_object_get(root, "$schema"))) /* only editors use this key */
 		(void) json_object_del(root, "$schema");
-
 	if (r->notes != NULL)
 		r->notes->file = json_incref(root);
-	if (rc == RELMQ_OK)
-		rc = folder != NULL ? read_object(r, table, root, out) : relmq__fail_nomem(r->err);
 
-	free(folder);
+	r->text = text->data;
+	r->len = text->len;
+	rc = r->folder != NULL ? read_object(r, r->root, root, out) : relmq__fail_nomem(r->err);
 	json_decref(root);
-	if (rc != RELMQ_OK)
-		relmq__config_free(table, out);
 	return rc;
 }
 
-relmq_code relmq__config_read(
-    const relmq__config_key *table, const char *file, void *out, relmq__config_notes *notes, relmq__error *err)
+bool relmq__config_read(
+    const relmq__config_key *table, const char *text, void *out, relmq__config_notes *notes, relmq__faults *f)
 {
-	relmq__buf text = { 0 };
-	relmq_code rc = relmq__config_file_text(file, FILE_MAX_BYTES, &text, err);
-	reader r = { .file = file, .text = text.data, .len = text.len, .notes = notes, .err = err };
-	if (rc == RELMQ_OK)
-		rc = read_root(&r, table, relmq__config_folder(file), out);
+	relmq__error err = {};
+	relmq__buf whole = { 0 };
+	relmq_code rc = RELMQ_OK;
+	if (text == NULL)
+		rc = relmq__config_file_text(f->file, FILE_MAX_BYTES, &whole, &err);
+	else
+		relmq__buf_adds(&whole, text + relmq__utf8_bom(text, strlen(text)));
 
-	if (notes == NULL) {
-		relmq__buf_free(&text);
-		return rc;
+	char *folder = text == NULL ? relmq__config_folder(f->file) : realpath(".", NULL);
+	reader r = { .file = f->file, .folder = folder, .notes = notes, .root = table, .faults = f, .err = &err };
+	if (rc == RELMQ_OK)
+		rc = whole.failed ? relmq__fail_nomem(&err) : read_root(&r, &whole, out);
+	free(folder);
+
+	if (notes != NULL) {
+		notes->text = whole;
+		notes->name = f->file;
+	} else {
+		relmq__buf_free(&whole);
 	}
 
-	notes->text = text;
-	notes->name = file;
-	return rc;
+	if (rc != RELMQ_OK)
+		relmq__faults_add(f, NULL, &err);
+	bool is_read = rc == RELMQ_OK && !relmq__faults_are_final(f);
+	if (!is_read)
+		relmq__config_free(table, out);
+	return is_read;
 }
 
 relmq_code relmq__config_read_text(
     const relmq__config_key *table, const char *name, const char *text, void *out, relmq__error *err)
 {
-	text += relmq__utf8_bom(text, strlen(text));
-	reader r = { .file = name, .text = text, .len = strlen(text), .err = err };
-	return read_root(&r, table, realpath(".", NULL), out);
+	relmq__faults f = { .file = name };
+	if (relmq__config_read(table, text, out, NULL, &f) && f.count > 0)
+		relmq__config_free(table, out);
+	return relmq__faults_end(&f, err);
 }
 
 static void free_value(const relmq__config_key *k, char *base)
@@ -497,23 +580,35 @@ void relmq__config_free(const relmq__config_key *table, void *out)
 		free_value(k, out);
 }
 
-relmq_code relmq__config_set(const relmq__config_key *key, const char *path, const char *text, void *base,
-    relmq__config_notes *notes, relmq__error *err)
+static relmq_code read_variable(reader *r, const relmq__config_key *key, const char *text, void *at)
+{
+	if (text == NULL)
+		return read_fallback(r, key, at);
+	if (key->type == RELMQ__CONFIG_SECRET)
+		return copy_text(r, text, at);
+
+	json_t *value = relmq__config_value(key, text);
+	relmq_code rc = value != NULL ? read_value(r, key, value, at) : relmq__fail_nomem(r->err);
+	json_decref(value);
+	return rc;
+}
+
+void relmq__config_set(const relmq__config_key *root, const relmq__config_key *key, const char *path, const char *text,
+    void *base, relmq__config_notes *notes)
 {
 	char name[RELMQ__VARIABLE_SIZE], here[PATH_MAX];
+	relmq__error err = {};
 	void *at = (char *) base + key->offset;
 	(void) relmq__config_variable(path, name);
-	reader r = { .file = name, .folder = getcwd(here, sizeof(here)), .notes = notes, .err = err };
+	reader r = { .file = name,
+		.folder = getcwd(here, sizeof(here)),
+		.notes = notes,
+		.root = root,
+		.faults = &notes->faults,
+		.err = &err };
 	(void) enter(&r, path);
 
 	free_value(key, base);
-	if (text == NULL)
-		return read_fallback(&r, key, at);
-	if (key->type == RELMQ__CONFIG_SECRET)
-		return copy_text(&r, text, at);
-
-	json_t *value = relmq__config_value(key, text);
-	relmq_code rc = value != NULL ? read_value(&r, key, value, at) : relmq__fail_nomem(err);
-	json_decref(value);
-	return rc;
+	if (go_on(&r, read_variable(&r, key, text, at), key, at) != RELMQ_OK)
+		relmq__faults_add(r.faults, NULL, &err);
 }

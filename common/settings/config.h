@@ -12,38 +12,45 @@
 
 #include "base/buf.h"
 #include "base/error.h"
+#include "settings/faults.h"
 #include "settings/key.h"
 
 enum { RELMQ__CONFIG_PATH_SIZE = 192 };
 
 /* What loading a program's configuration finds besides the values. Zero at first; see relmq__config_notes_free(). */
 typedef struct relmq__config_notes {
-	struct json_t *file; /* the parsed file; NULL: none, or no JSON */
-	relmq__buf text;     /* the file's text */
-	const char *name;    /* the file's name; borrowed */
-	bool only_doubts;    /* relmq__config_remark_at() leaves out the level error */
-	relmq__buf remarks;  /* each is a byte with its relmq_log_level, a text and a NUL */
+	struct json_t *file;  /* the parsed file; NULL: none, or no JSON */
+	relmq__buf text;      /* the file's text, with blanks for its comments */
+	const char *name;     /* the file's name; borrowed */
+	bool only_doubts;     /* relmq__config_remark_at() leaves out the level error */
+	relmq__buf remarks;   /* each is a byte with its relmq_log_level, a text and a NUL */
+	relmq__faults faults; /* the errors that refuse the configuration */
 } relmq__config_notes;
 
 /** Sets every key to its default; required keys stay zero. `out` must be zeroed first, and needs no freeing after
  *  RELMQ_ENOMEM. */
 [[nodiscard]] relmq_code relmq__config_default(const relmq__config_key *table, void *out, relmq__error *err);
-/** Like relmq__config_default(), with the file's values on top. RELMQ_ECONFIG names the file, the key's path, the
- *  allowed and the given value, and the line if the file has several. With `notes`, a ${NAME} that nothing has replaced
- *  is a remark of the level error. */
-[[nodiscard]] relmq_code relmq__config_read(
-    const relmq__config_key *table, const char *file, void *out, relmq__config_notes *notes, relmq__error *err);
-/** Like relmq__config_read(), for a text that messages call `name`. Relative paths start at the working directory. */
+/** Like relmq__config_default(), with the values of the file `f->file` on top. If `text` is not NULL, it stands for the
+ *  file, and relative paths start at the working directory. With `notes`, a ${NAME} that nothing has replaced is a
+ *  remark of the level error.
+ *
+ *  Each error in `f` names the file, the key's path, the allowed and the given value, and the line if the file has
+ *  several. True: every key has a value, if only a stand-in, and the caller frees `out`. False: reading had to stop,
+ *  and `out` needs no freeing. */
+[[nodiscard]] bool relmq__config_read(
+    const relmq__config_key *table, const char *text, void *out, relmq__config_notes *notes, relmq__faults *f);
+/** Reads a text that messages call `name`. After a failure `out` needs no freeing. */
 [[nodiscard]] relmq_code relmq__config_read_text(
     const relmq__config_key *table, const char *name, const char *text, void *out, relmq__error *err);
-/** Replaces the value of one key, in the struct `base` of its table, by the text of the key's variable. With `text`
- *  NULL, the key gets its default. Relative paths start at the working directory. After a failure the struct is only
- *  fit to be freed. */
-[[nodiscard]] relmq_code relmq__config_set(const relmq__config_key *key, const char *path, const char *text, void *base,
-    relmq__config_notes *notes, relmq__error *err);
+/** Replaces the value of one key below `root`, in the struct `base` of its table, by the text of the key's variable. With `text`
+ *  NULL, the key gets its default. Relative paths start at the working directory. Errors go to notes->faults;
+ *  once those are final, the struct is only fit to be freed. */
+void relmq__config_set(const relmq__config_key *root, const relmq__config_key *key, const char *path, const char *text,
+    void *base, relmq__config_notes *notes);
 void relmq__config_remark(relmq__config_notes *notes, relmq_log_level level, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
-/** Adds a remark about the key at `path`. The text follows "FILE:LINE: " if the file has that key. */
+/** Adds a remark about the key at `path`. The text follows "FILE:LINE: " if the file has that key. A key in doubt
+ *  gets no remark. */
 void relmq__config_remark_at(relmq__config_notes *notes, relmq_log_level level, const char *path, const char *text);
 /** The line of the key at `path`, or of its nearest parent. 0: the file has one line, or lacks even the section. */
 int relmq__config_line(const relmq__config_notes *notes, const char *path);

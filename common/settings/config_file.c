@@ -7,6 +7,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/error.h"
 #include "base/utf8.h"
 #include "settings/config.h"
@@ -87,14 +88,17 @@ static relmq_code refuse_syntax(const char *file, json_error_t *e, relmq__error 
 	return rc;
 }
 
-relmq_code relmq__config_json(const char *file, const char *text, size_t len, json_t **root, relmq__error *err)
+relmq_code relmq__config_json(const char *file, relmq__buf *written, json_t **root, relmq__error *err)
 {
 	json_error_t e;
+	relmq__json_blank_comments(written);
+	const char *text = written->len > 0 ? written->data : "";
+	size_t len = written->len;
 
 	/* NUL is allowed here, so that config.c can refuse the string and name its key. */
 	*root = json_loadb(text, len, JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &e);
 	if (*root == NULL) {
-		(void) relmq__json_explain(text, len, &e);
+		(void) relmq__json_explain_blanked(text, len, &e);
 		return refuse_syntax(file, &e, err);
 	}
 
@@ -106,12 +110,12 @@ relmq_code relmq__config_json(const char *file, const char *text, size_t len, js
 	return relmq__config_refuse(err, file, "must be a JSON object");
 }
 
-static json_t *words_json(const char *words)
+static json_t *words_json(const char *words, const char *separators)
 {
 	json_t *list = json_array();
 	words += strspn(words, ", ");
 	while (list != NULL && *words != '\0') {
-		size_t len = strcspn(words, ", ");
+		size_t len = strcspn(words, separators);
 		if (json_array_append_new(list, json_stringn_nocheck(words, len)) != 0) {
 			json_decref(list);
 			return NULL;
@@ -121,15 +125,56 @@ static json_t *words_json(const char *words)
 	return list;
 }
 
+/* A blank may stand inside a duration, as in "90 s", and also between two, as in "5s 30s". An item that can be read in
+ * both ways, such as "1h 30m", makes the result a string. */
+static json_t *durations_json(const char *text)
+{
+	json_t *items = words_json(text, ","), *list = json_array();
+	bool is_whole = items != NULL && list != NULL, is_ambiguous = false;
+
+	for (size_t i = 0; is_whole && i < json_array_size(items); i++) {
+		json_t *item = json_array_get(items, i), *words = words_json(json_string_value(item), " ");
+		bool is_one = relmq__duration_ms(json_string_value(item)) >= 0;
+		bool are_several = json_array_size(words) > 1;
+		for (size_t j = 0; j < json_array_size(words); j++)
+			if (relmq__duration_ms(json_string_value(json_array_get(words, j))) < 0)
+				are_several = false;
+
+		if (is_one && are_several)
+			is_ambiguous = true;
+		int failed = are_several ? json_array_extend(list, words) : json_array_append(list, item);
+		is_whole = failed == 0 && words != NULL;
+		json_decref(words);
+	}
+
+	json_decref(items);
+	if (is_whole && !is_ambiguous)
+		return list;
+	json_decref(list);
+	return is_whole ? json_string_nocheck(text) : NULL;
+}
+
 /* Reads a list as JSON, or else as words between commas or blanks. A list of objects needs JSON, and so does a command,
  * whose arguments may hold blanks. */
 static json_t *list_json(const relmq__config_key *k, const char *text)
 {
-	json_t *list = text[0] == '[' ? json_loads(text, JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, NULL) : NULL;
-	if (list != NULL)
-		return list;
+	if (text[0] == '[') {
+		relmq__buf copy = { 0 };
+		relmq__buf_adds(&copy, text);
+		if (copy.failed)
+			return NULL;
+
+		relmq__json_blank_comments(&copy);
+		json_t *list = json_loadb(copy.data, copy.len, JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, NULL);
+		relmq__buf_free(&copy);
+		if (list != NULL)
+			return list;
+	}
+
+	if (k->sub->type == RELMQ__CONFIG_DURATION || k->sub->type == RELMQ__CONFIG_DURATION_TEXT)
+		return durations_json(text);
 	bool plain = k->sub->type != RELMQ__CONFIG_OBJECT && (k->sub->flags & RELMQ__CONFIG_CODE) == 0;
-	return plain ? words_json(text) : json_string("no JSON list");
+	return plain ? words_json(text, ", ") : json_string("no JSON list");
 }
 
 json_t *relmq__config_value(const relmq__config_key *k, const char *text)

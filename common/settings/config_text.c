@@ -7,7 +7,6 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/fit.h"
-#include "base/nearest.h"
 #include "base/utf8.h"
 #include "settings/config.h"
 #include "settings/config_inside.h"
@@ -132,39 +131,71 @@ void relmq__config_describe(const json_t *value, char out[RELMQ__CONFIG_SHOWN_SI
 	free(text);
 }
 
+static bool is_duration(const relmq__config_key *k)
+{
+	return k->type == RELMQ__CONFIG_DURATION || k->type == RELMQ__CONFIG_DURATION_TEXT;
+}
+
+static const char *duration_advice(const relmq__config_key *k, const json_t *value)
+{
+	int64_t ms = -1;
+	if (json_is_number(value))
+		return "write it in quotes, with a unit";
+	if (!json_is_string(value))
+		return NULL;
+
+	const char *why = relmq__duration_parse(json_string_value(value), &ms);
+	if (why == NULL && (k->flags & RELMQ__CONFIG_WHOLE_SECONDS) != 0 && ms % 1000 != 0)
+		return "it is no whole number of seconds";
+	return why;
+}
+
+/* Sizes and rates take no unit: an MB has two sizes, and all rates are per second. */
+static const char *number_advice(const relmq__config_key *k, const char *text)
+{
+	const char *rest = text + strspn(text, k->type == RELMQ__CONFIG_INT ? "-0123456789" : ".0123456789");
+	if (*rest == '\0')
+		return "write the number without quotes";
+	if (rest == text)
+		return NULL;
+
+	rest += strspn(rest, "0123456789., ");
+	if (strchr(rest, '/') != NULL)
+		return "write the number per second, without a unit";
+	if (strpbrk(rest, "kKMGbB") != NULL && k->max >= 1 << 20)
+		return "write the number without a unit, such as 8388608 for 8 MiB";
+	return "write a plain number, without a unit or a separator";
+}
+
 const char *relmq__config_advice(const relmq__config_key *k, const json_t *value)
 {
 	const char *text = json_string_value(value);
+	if (is_duration(k))
+		return duration_advice(k, value);
 	if (k->type == RELMQ__CONFIG_INT && json_is_real(value))
-		return "; write digits only";
+		return "write digits only";
+	if (k->type == RELMQ__CONFIG_OBJECT && json_is_boolean(value) && strcmp(k->sub->key, "enabled") == 0)
+		return json_is_true(value) ? "write {\"enabled\": true}" : "write {\"enabled\": false}";
 	if (text == NULL || text[0] == '\0')
-		return "";
+		return NULL;
 
-	if (k->type == RELMQ__CONFIG_INT && text[strspn(text, "-0123456789")] == '\0')
-		return "; write the number without quotes";
-	if (k->type == RELMQ__CONFIG_DECIMAL && text[strspn(text, ".0123456789")] == '\0')
-		return "; write the number without quotes";
+	if (k->type == RELMQ__CONFIG_INT || k->type == RELMQ__CONFIG_DECIMAL)
+		return number_advice(k, text);
+	if (k->type == RELMQ__CONFIG_LIST && is_duration(k->sub))
+		return "write a list, such as [\"5s\", \"1h30m\"]";
 	if (k->type == RELMQ__CONFIG_BOOL && (strcmp(text, "true") == 0 || strcmp(text, "false") == 0))
-		return "; write it without quotes";
+		return "write it without quotes";
 	for (size_t i = 0; k->type == RELMQ__CONFIG_CHOICE && k->choices[i] != NULL; i++)
 		if (strcasecmp(text, k->choices[i]) == 0)
-			return "; write it in lower case";
-	return "";
+			return "write it in lower case";
+	return NULL;
 }
 
-static const char *nearest(const relmq__config_key *table, const char *key)
-{
-	relmq__nearest near = { .word = key };
-	for (const relmq__config_key *k = table; k->key != NULL; k++)
-		relmq__nearest_offer(&near, k->key);
-	return near.best;
-}
-
-void relmq__config_unknown(const relmq__config_key *table, const char *key, relmq__buf *out)
+void relmq__config_unknown(
+    const relmq__config_key *table, const char *key, const relmq__config_meant *meant, relmq__buf *out)
 {
 	size_t len = strlen(key);
 	size_t cut = relmq__utf8_cut(key, len, VALUE_SHOWN);
-	const char *near = nearest(table, key);
 
 	if (may_hold_secret(key)) {
 		relmq__buf_adds(out, "unknown key, which is not shown because it may hold a secret");
@@ -174,15 +205,29 @@ void relmq__config_unknown(const relmq__config_key *table, const char *key, relm
 		relmq__buf_adds(out, cut < len ? "..." : "");
 	}
 
-	if (near != NULL && strcasecmp(key, near) == 0) {
-		relmq__buf_addf(out, "; keys are in lower case: write \"%s\"", near);
+	bool is_beside = meant->count == 1 && meant->is_inside && strchr(meant->paths[0], '.') == NULL;
+	if (is_beside && strcasecmp(key, meant->paths[0]) == 0) {
+		relmq__buf_addf(out, "; keys are in lower case: write \"%s\"", meant->paths[0]);
 		return;
 	}
 
-	if (near != NULL)
-		relmq__buf_addf(out, "; did you mean \"%s\"?", near);
+	for (size_t i = 0; i < meant->count; i++) {
+		const char *path = meant->paths[i], *last = strrchr(path, '.');
+		relmq__buf_adds(out, i == 0 ? "; did you mean " : " or ");
+		relmq__buf_addf(out, "\"%s\"", last != NULL ? last + 1 : path);
+		if (last != NULL)
+			relmq__buf_addf(out, " inside %.*s", (int) (last - path), path);
+		else if (!meant->is_inside)
+			relmq__buf_adds(out, " at the top of the file");
+	}
 
-	relmq__buf_adds(out, near != NULL ? " Allowed here: " : "; allowed here: ");
+	relmq__buf_adds(out, meant->count > 0 ? "?" : "");
+	if (meant->note != NULL)
+		relmq__buf_addf(out, " %s", meant->note);
+	if (meant->count > 0 && !meant->is_typing_error)
+		return;
+
+	relmq__buf_adds(out, meant->count == 0 ? "; allowed here: " : " Allowed here: ");
 	for (const relmq__config_key *k = table; k->key != NULL; k++)
 		if (k->type != RELMQ__CONFIG_SECRET)
 			relmq__buf_addf(out, "%s%s", k == table ? "" : ", ", k->key);
@@ -213,7 +258,7 @@ int relmq__config_line(const relmq__config_notes *notes, const char *path)
 void relmq__config_remark_at(relmq__config_notes *notes, relmq_log_level level, const char *path, const char *text)
 {
 	int line = relmq__config_line(notes, path);
-	if (level == RELMQ_LOG_ERROR && notes->only_doubts)
+	if ((level == RELMQ_LOG_ERROR && notes->only_doubts) || relmq__faults_touch(&notes->faults, "%s", path))
 		return;
 	if (line > 0)
 		relmq__config_remark(notes, level, "%s:%d: %s", notes->name, line, text);
@@ -227,6 +272,7 @@ void relmq__config_notes_free(relmq__config_notes *notes)
 	json_decref(notes->file);
 	notes->file = NULL;
 	relmq__buf_free(&notes->remarks);
+	relmq__faults_free(&notes->faults);
 }
 
 /* --- the error record --------------------------------------------------------------- */

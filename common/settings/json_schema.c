@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/clock.h"
 #include "settings/config.h"
 #include "settings/keys.h"
 #include "json/text.h"
@@ -155,6 +156,19 @@ static void add_text(relmq__buf *b, const relmq__config_key *k)
 	relmq__json_end_object(b);
 }
 
+/* The pattern has no lookahead, which the validators that are written in Go lack. So `not` asks for a digit. */
+static void add_duration(relmq__buf *b, const relmq__config_key *k)
+{
+	char pattern[RELMQ__DURATION_PATTERN_SIZE];
+	relmq__duration_pattern(pattern);
+
+	relmq__json_string(b, "type", "string");
+	relmq__json_string(b, "pattern", pattern);
+	relmq__json_object(b, "not");
+	relmq__json_string(b, "pattern", k->min == 0 ? "^[^0-9]*$" : "^[^1-9]*$");
+	relmq__json_end_object(b);
+}
+
 static void add_object(relmq__buf *b, const relmq__config_key *k)
 {
 	bool or_text = (k->flags & RELMQ__CONFIG_OR_TEXT) != 0;
@@ -186,9 +200,7 @@ static void add_type(relmq__buf *b, const relmq__config_key *k)
 		break;
 	case RELMQ__CONFIG_DURATION:
 	case RELMQ__CONFIG_DURATION_TEXT:
-		relmq__json_string(b, "type", "string");
-		relmq__json_string(
-		    b, "pattern", k->min == 0 ? "^(0|[1-9][0-9]*)(ms|s|m|h|d)$" : "^[1-9][0-9]*(ms|s|m|h|d)$");
+		add_duration(b, k);
 		break;
 	case RELMQ__CONFIG_CHOICE:
 		relmq__json_array(b, "enum");
@@ -216,6 +228,8 @@ bool relmq__json_schema_print(FILE *out)
 	relmq__json_object(&b, NULL);
 	relmq__json_string(&b, "$schema", "http://json-schema.org/draft-07/schema#");
 	relmq__json_string(&b, "title", "The configuration of relmq");
+	relmq__json_bool(&b, "allowComments", true); /* for Visual Studio Code */
+	relmq__json_bool(&b, "allowTrailingCommas", true);
 	relmq__json_string(&b, "type", "object");
 	add_members(&b, relmq__settings_keys);
 	relmq__json_end_object(&b);

@@ -13,7 +13,7 @@ typedef enum relmq__config_type {
 	RELMQ__CONFIG_INT,           /* int64_t, min..max                                       */
 	RELMQ__CONFIG_DECIMAL,       /* int64_t thousandths, min..max; 0.5 in the file          */
 	RELMQ__CONFIG_DURATION,      /* int64_t milliseconds, min..max; "5s" in the file        */
-	RELMQ__CONFIG_DURATION_TEXT, /* char *: a duration kept as written                      */
+	RELMQ__CONFIG_DURATION_TEXT, /* char *: a duration in its shortest form, such as "90m"  */
 	RELMQ__CONFIG_CHOICE,        /* int: index into `choices`                               */
 	RELMQ__CONFIG_LIST,          /* array and size_t count, min..max items, each as `sub`   */
 	RELMQ__CONFIG_OBJECT         /* a struct inside the struct, by the table `sub`          */

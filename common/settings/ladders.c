@@ -17,14 +17,13 @@ const relmq__dlx_queue *relmq__settings_dlx(const relmq__settings *s, const char
 }
 
 /* `list` and `i` name the entry that describes the ladder. */
-static relmq_code check_ladder(const relmq__settings *s, const relmq__dlx_queue *d, const char *list, size_t i,
-    const char *file, relmq__error *err)
+static void check_ladder(
+    const relmq__settings *s, const relmq__dlx_queue *d, const char *list, size_t i, relmq__faults *f)
 {
 	if (s->broker == RELMQ__BROKER_NONE && d->work_queue == RELMQ__QUEUE_FOREIGN)
-		return relmq__config_refuse(err, file,
+		relmq__faults_refuse(f,
 		    "%s.queues[%zu].work_queue: \"foreign\" needs a broker, but broker is \"none\": remove the key",
 		    list, i);
-	return RELMQ_OK;
 }
 
 /* Replaces a list of tiers by a copy of another. False: out of memory. */
@@ -72,42 +71,49 @@ static const char *contradiction(const relmq__consumer_queue *q, const relmq__dl
 
 /* Gives the queue a ladder, unless dlx.queues has one. The queue's entry then gets the ladder's values, so that
  * --show-config prints those in force, in a form that loads again. */
-static relmq_code complete_ladder(relmq__settings *s, size_t i, const char *file, relmq__error *err)
+static void complete_ladder(relmq__settings *s, size_t i, relmq__faults *f)
 {
 	relmq__consumer_queue *q = &s->consumer.queues[i];
 	const relmq__dlx_queue *d = relmq__settings_dlx(s, q->queue);
 
-	if (d != NULL && contradiction(q, d) != NULL)
-		return relmq__config_refuse(err, file,
-		    "consumer.queues[%zu].%s: dlx.queues[%zu] describes this queue differently: move its keys here, and "
-		    "remove it",
-		    i, contradiction(q, d), (size_t) (d - s->dlx.queues));
-	if (d == NULL && s->dlx.queue_count == RELMQ__QUEUES_MAX)
-		return relmq__config_refuse(err, file,
-		    "dlx.queues: with consumer.queues these are over %d queues; use two files", RELMQ__QUEUES_MAX);
-
-	d = d != NULL ? d : relmq__settings_add_dlx(&s->dlx, q);
-	if (d == NULL || !copy_tiers(&q->tiers, &q->tier_count, d->tiers, d->tier_count))
-		return relmq__fail_nomem(err);
-
-	q->work_queue = d->work_queue;
-	return check_ladder(s, d, "consumer", i, file, err);
-}
-
-relmq_code relmq__settings_complete_ladders(relmq__settings *s, const char *file, relmq__error *err)
-{
-	relmq_code rc = RELMQ_OK;
-	for (size_t i = 0; rc == RELMQ_OK && i < s->dlx.queue_count; i++) {
-		const relmq__dlx_queue *d = &s->dlx.queues[i];
-		if (relmq__settings_dlx(s, d->queue) != d)
-			return relmq__config_refuse(
-			    err, file, "dlx.queues[%zu].queue: \"%s\" is there twice", i, d->queue);
-		rc = check_ladder(s, d, "dlx", i, file, err);
+	if (d == NULL && s->dlx.queue_count == RELMQ__QUEUES_MAX) {
+		if (!relmq__faults_touch(f, "sagas"))
+			relmq__faults_refuse(f,
+			    "dlx.queues: with consumer.queues these are over %d queues; use two files",
+			    RELMQ__QUEUES_MAX);
+		return;
 	}
 
-	for (size_t i = 0; rc == RELMQ_OK && i < s->consumer.queue_count; i++)
-		rc = complete_ladder(s, i, file, err);
-	return rc;
+	if (d == NULL) {
+		d = relmq__settings_add_dlx(&s->dlx, q);
+		if (d != NULL)
+			check_ladder(s, d, "consumer", i, f);
+	} else if (contradiction(q, d) != NULL) {
+		size_t j = (size_t) (d - s->dlx.queues);
+		if (!relmq__faults_touch(f, "dlx.queues[%zu] consumer.queues[%zu].queue", j, i))
+			relmq__faults_refuse(f,
+			    "consumer.queues[%zu].%s: dlx.queues[%zu] describes this queue differently: move its keys "
+			    "here, and remove it",
+			    i, contradiction(q, d), j);
+	}
+
+	if (d != NULL && copy_tiers(&q->tiers, &q->tier_count, d->tiers, d->tier_count))
+		q->work_queue = d->work_queue;
+	else
+		f->lacks_memory = true;
+}
+
+void relmq__settings_complete_ladders(relmq__settings *s, relmq__faults *f)
+{
+	for (size_t i = 0; i < s->dlx.queue_count; i++) {
+		const relmq__dlx_queue *d = &s->dlx.queues[i];
+		if (relmq__settings_dlx(s, d->queue) != d)
+			relmq__faults_refuse(f, "dlx.queues[%zu].queue: \"%s\" is there twice", i, d->queue);
+		check_ladder(s, d, "dlx", i, f);
+	}
+
+	for (size_t i = 0; !f->lacks_memory && i < s->consumer.queue_count; i++)
+		complete_ladder(s, i, f);
 }
 
 /* --- what the inbox remembers ------------------------------------------------------- */
@@ -125,12 +131,22 @@ static int64_t ladder_ms(const relmq__dlx_queue *d, int64_t max_attempts)
 	return relmq__min(longest, INT64_MAX / 2 / max_attempts) * (max_attempts - 1);
 }
 
-relmq_code relmq__settings_check_retention(const relmq__settings *s, const char *file, relmq__error *err)
+void relmq__settings_check_retention(const relmq__settings *s, relmq__faults *f)
 {
 	const relmq__consumer_settings *c = &s->consumer;
+	if (relmq__faults_touch(f, "consumer.parking_age dlx.queues"))
+		return;
+
 	for (size_t i = 0; i < c->queue_count && c->inbox_retention_ms > 0; i++) {
 		const relmq__consumer_queue *q = &c->queues[i];
-		int64_t retries_ms = ladder_ms(relmq__settings_dlx(s, q->queue), q->max_attempts);
+		const relmq__dlx_queue *d = relmq__settings_dlx(s, q->queue);
+		if (d == NULL ||
+		    relmq__faults_touch(f,
+		        "consumer.queues[%zu].queue consumer.queues[%zu].tiers consumer.queues[%zu].max_attempts", i, i,
+		        i))
+			continue;
+
+		int64_t retries_ms = ladder_ms(d, q->max_attempts);
 		char kept[RELMQ__DURATION_SIZE], retries[RELMQ__DURATION_SIZE];
 		char parking[RELMQ__DURATION_SIZE];
 		if (c->inbox_retention_ms >= retries_ms + c->parking_age_ms)
@@ -139,10 +155,9 @@ relmq_code relmq__settings_check_retention(const relmq__settings *s, const char 
 		relmq__duration_text(c->inbox_retention_ms, kept);
 		relmq__duration_text(retries_ms, retries);
 		relmq__duration_text(c->parking_age_ms, parking);
-		return relmq__config_refuse(err, file,
+		relmq__faults_refuse(f,
 		    "consumer.inbox_retention: %s is too short: a copy of a message of \"%s\" "
 		    "can live for %s of retries and %s of consumer.parking_age",
 		    kept, q->queue, retries, parking);
 	}
-	return RELMQ_OK;
 }

@@ -117,20 +117,18 @@ static fault queue_fault(const relmq__settings *s, const relmq__consumer_queue *
 	return (fault){ 0 };
 }
 
-static relmq_code check_saga(const relmq__settings *s, size_t i, const char *file, relmq__error *err)
+static void check_saga(const relmq__settings *s, size_t i, relmq__faults *all)
 {
 	const relmq__saga_settings *saga = &s->sagas[i];
 	fault f = saga_fault(s, saga);
 	if (f.key != NULL)
-		return relmq__config_refuse(err, file, "sagas[%zu].%s: \"%s\" %s", i, f.key, f.value, f.why);
+		relmq__faults_refuse(all, "sagas[%zu].%s: \"%s\" %s", i, f.key, f.value, f.why);
 
 	for (size_t j = 0; j < saga->step_count; j++) {
 		f = step_fault(s, saga, &saga->steps[j]);
-		if (f.key != NULL)
-			return relmq__config_refuse(
-			    err, file, "sagas[%zu].steps[%zu].%s: \"%s\" %s", i, j, f.key, f.value, f.why);
+		if (f.key != NULL && !relmq__faults_touch(all, "sagas[%zu].steps[%zu]", i, j))
+			relmq__faults_refuse(all, "sagas[%zu].steps[%zu].%s: \"%s\" %s", i, j, f.key, f.value, f.why);
 	}
-	return RELMQ_OK;
 }
 
 /* Adds a saga's queue to consumer.queues. The entry is parsed from JSON, so that it gets all defaults. */
@@ -154,24 +152,34 @@ static relmq_code add_queue(relmq__consumer_settings *c, const char *queue, cons
 	return rc;
 }
 
-relmq_code relmq__settings_complete_sagas(relmq__settings *s, const char *file, relmq__error *err)
+/* Every rule here looks queues up by their names, and asks for their roles. */
+static bool are_roles_in_doubt(const relmq__faults *all)
 {
-	relmq_code rc = RELMQ_OK;
+	return relmq__faults_touch(
+	    all, "sagas[].queue consumer.queues[].queue consumer.queues[].undoes consumer.queues[].handler.kind");
+}
+
+void relmq__settings_complete_sagas(relmq__settings *s, relmq__faults *all)
+{
+	if (are_roles_in_doubt(all))
+		return;
+
 	for (size_t i = 0; i < s->consumer.queue_count; i++) {
 		fault f = queue_fault(s, &s->consumer.queues[i]);
 		if (f.key != NULL)
-			return relmq__config_refuse(
-			    err, file, "consumer.queues[%zu].%s: \"%s\" %s", i, f.key, f.value, f.why);
+			relmq__faults_refuse(all, "consumer.queues[%zu].%s: \"%s\" %s", i, f.key, f.value, f.why);
 	}
 
-	for (size_t i = 0; rc == RELMQ_OK && i < s->saga_count; i++) {
-		rc = check_saga(s, i, file, err);
-		if (rc == RELMQ_OK && relmq__settings_consumed(s, s->sagas[i].queue) == NULL)
-			rc = add_queue(&s->consumer, s->sagas[i].queue, file, err);
+	for (size_t i = 0; i < s->saga_count && !are_roles_in_doubt(all); i++) {
+		relmq__error err = {};
+		check_saga(s, i, all);
+		if (relmq__settings_consumed(s, s->sagas[i].queue) != NULL)
+			continue;
+		if (add_queue(&s->consumer, s->sagas[i].queue, all->file, &err) != RELMQ_OK)
+			all->lacks_memory = true; /* a saga's queue has the range of a consumer's */
 	}
 
-	if (rc == RELMQ_OK && s->consumer.queue_count > RELMQ__QUEUES_MAX)
-		return relmq__config_refuse(err, file,
-		    "sagas: with consumer.queues these are over %d queues; use two files", RELMQ__QUEUES_MAX);
-	return rc;
+	if (s->consumer.queue_count > RELMQ__QUEUES_MAX)
+		relmq__faults_refuse(
+		    all, "sagas: with consumer.queues these are over %d queues; use two files", RELMQ__QUEUES_MAX);
 }

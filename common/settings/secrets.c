@@ -201,29 +201,29 @@ static relmq_code check_service_secret(
 }
 
 /* A missing secret is no error, because a relay or a consumer may have the same file and none of these secrets. */
-static relmq_code read_service_secrets(relmq__settings *s, const char *config, relmq__error *err)
+static relmq_code read_serve_secret(relmq__settings *s, const char *config, relmq__error *err)
 {
 	relmq_code rc = read_password(
 	    &s->serve.secret, &s->serve.secret_credential, s->serve.secret_file, &serve_secret, config, err);
 	if (rc == RELMQ_OK && (s->serve.secret_file[0] != '\0' || s->serve.secret[0] != '\0'))
 		rc = check_service_secret(s, s->serve.secret, serve_secret.key, config, err);
-
-	for (size_t i = 0; rc == RELMQ_OK && i < s->service_count; i++) {
-		relmq__service_settings *each = &s->services[i];
-		char key[64];
-		(void) snprintf(key, sizeof(key), "services[%zu].secret_file", i);
-
-		bool has_own = each->secret_file[0] != '\0';
-		each->secret_from = has_own ? each->secret_file : s->serve.secret_file;
-		each->credential = has_own ? NULL : s->serve.secret_credential;
-
-		rc = has_own
-		    ? relmq__config_secret(&each->secret, each->secret_file, NULL, config, key, err)
-		    : set_secret(&each->secret, &(relmq__buf){ s->serve.secret, .len = strlen(s->serve.secret) }, err);
-		if (rc == RELMQ_OK && has_own)
-			rc = check_service_secret(s, each->secret, key, config, err);
-	}
 	return rc;
+}
+
+static relmq_code read_service_secret(relmq__settings *s, size_t i, const char *config, relmq__error *err)
+{
+	relmq__service_settings *each = &s->services[i];
+	char key[64];
+	(void) snprintf(key, sizeof(key), "services[%zu].secret_file", i);
+
+	bool has_own = each->secret_file[0] != '\0';
+	each->secret_from = has_own ? each->secret_file : s->serve.secret_file;
+	each->credential = has_own ? NULL : s->serve.secret_credential;
+	if (!has_own)
+		return set_secret(&each->secret, &(relmq__buf){ s->serve.secret, .len = strlen(s->serve.secret) }, err);
+
+	relmq_code rc = relmq__config_secret(&each->secret, each->secret_file, NULL, config, key, err);
+	return rc == RELMQ_OK ? check_service_secret(s, each->secret, key, config, err) : rc;
 }
 
 /* A handler or a server may also quote a secret that this program never uses. */
@@ -241,49 +241,51 @@ static void note_all(const relmq__settings *s)
 		relmq__redact_note(s->services[i].url, s->services[i].secret);
 }
 
-static relmq_code check_tls_files(
-    const relmq__tls_settings *t, const char *section, const char *config, relmq__error *err)
+static void check_tls_files(const relmq__tls_settings *t, const char *section, relmq__faults *f)
 {
 	char why[RELMQ__TLS_TEXT_SIZE];
-	if (relmq__tls_check(t, why))
-		return RELMQ_OK;
-	return relmq__config_refuse(err, config, "%s.tls.%s", section, why);
+	if (!relmq__faults_touch(f, "%s.tls", section) && !relmq__tls_check(t, why))
+		relmq__faults_refuse(f, "%s.tls.%s", section, why);
 }
 
-relmq_code relmq__settings_read_secrets(relmq__settings *s, const char *config, relmq__error *err)
+void relmq__settings_read_secrets(relmq__settings *s, relmq__faults *f)
 {
+	const struct {
+		char **secret;
+		const char **credential, *file;
+		const source *from;
+	} passwords[] = {
+		{ &s->mysql.password, &s->mysql.credential, s->mysql.password_file, &mysql },
+		{ &s->rabbitmq.password, &s->rabbitmq.credential, s->rabbitmq.password_file, &rabbitmq },
+		{ &s->alerts.secret, &s->alerts.secret_credential, s->alerts.secret_file, &alerts_secret },
+		{ &s->serve.password, &s->serve.password_credential, s->serve.password_file, &serve },
+	};
 	const relmq__tls_settings database_tls = relmq__tls_of_database(&s->mysql, NULL);
-	relmq_code rc = check_tls_files(&database_tls, "mysql", config, err);
-	if (rc == RELMQ_OK)
-		rc = check_tls_files(&s->rabbitmq.tls, "rabbitmq", config, err);
+	relmq__error err = {};
 
-	if (rc == RELMQ_OK)
-		rc = read_alerts_url(&s->alerts, config, err);
-	if (rc == RELMQ_OK)
-		rc = read_password(
-		    &s->mysql.password, &s->mysql.credential, s->mysql.password_file, &mysql, config, err);
-	if (rc == RELMQ_OK)
-		rc = read_password(
-		    &s->rabbitmq.password, &s->rabbitmq.credential, s->rabbitmq.password_file, &rabbitmq, config, err);
+	check_tls_files(&database_tls, "mysql", f);
+	check_tls_files(&s->rabbitmq.tls, "rabbitmq", f);
+	if (!relmq__faults_touch(f, "alerts.format alerts.url alerts.url_file"))
+		relmq__faults_take(f, read_alerts_url(&s->alerts, f->file, &err), &err);
 
-	if (rc == RELMQ_OK)
-		rc = read_password(&s->alerts.secret, &s->alerts.secret_credential, s->alerts.secret_file,
-		    &alerts_secret, config, err);
-	if (rc == RELMQ_OK)
-		(void) relmq__config_trim(s->alerts.secret); /* no alert service issues a secret with blanks */
+	for (size_t i = 0; i < sizeof(passwords) / sizeof(passwords[0]); i++) {
+		relmq_code rc = read_password(
+		    passwords[i].secret, passwords[i].credential, passwords[i].file, passwords[i].from, f->file, &err);
+		relmq__faults_take(f, rc, &err);
+	}
+	if (f->lacks_memory) /* a secret may be NULL */
+		return;
 
-	if (rc == RELMQ_OK)
-		rc = read_password(
-		    &s->serve.password, &s->serve.password_credential, s->serve.password_file, &serve, config, err);
-	if (rc == RELMQ_OK && s->serve.password_file[0] != '\0' && s->serve.password[0] == '\0')
-		rc = relmq__config_refuse(
-		    err, config, "serve.password_file: the first line is empty; write the password there");
+	(void) relmq__config_trim(s->alerts.secret); /* no alert service issues a secret with blanks */
+	if (s->serve.password_file[0] != '\0' && s->serve.password[0] == '\0')
+		relmq__faults_refuse(f, "serve.password_file: the first line is empty; write the password there");
 
-	if (rc == RELMQ_OK)
-		rc = read_service_secrets(s, config, err);
-	if (rc == RELMQ_OK)
+	relmq__faults_take(f, read_serve_secret(s, f->file, &err), &err);
+	for (size_t i = 0; !f->lacks_memory && i < s->service_count; i++)
+		relmq__faults_take(f, read_service_secret(s, i, f->file, &err), &err);
+
+	if (f->count == 0 && !f->lacks_memory)
 		note_all(s);
-	return rc;
 }
 
 /* --- the secrets as their files have them now ------------------------------------------------- */

@@ -12,18 +12,15 @@ static const char *shown(const char *host)
 	return strpbrk(host, "@/") != NULL ? "(a URL)" : host;
 }
 
-static relmq_code check_hosts(
-    char *const *hosts, size_t count, const char *section, const char *file, relmq__error *err)
+static void check_hosts(char *const *hosts, size_t count, const char *section, relmq__faults *f)
 {
 	for (size_t i = 0; i < count; i++) {
 		char name[RELMQ__HOST_SIZE];
 		int64_t port = 0;
 		const char *wrong = relmq__host_parse(hosts[i], name, &port);
 		if (wrong != NULL)
-			return relmq__config_refuse(
-			    err, file, "%s.hosts[%zu]: \"%s\" %s", section, i, shown(hosts[i]), wrong);
+			relmq__faults_refuse(f, "%s.hosts[%zu]: \"%s\" %s", section, i, shown(hosts[i]), wrong);
 	}
-	return RELMQ_OK;
 }
 
 relmq_code relmq__settings_check_host(
@@ -35,45 +32,37 @@ relmq_code relmq__settings_check_host(
 	return relmq__config_refuse(err, file, "%s.host: \"%s\" %s", section, shown(host), wrong);
 }
 
-static relmq_code check_tls(const relmq__tls_settings *t, const char *section, const char *file, relmq__error *err)
+static void check_tls(const relmq__tls_settings *t, const char *section, relmq__faults *f)
 {
 	char why[RELMQ__TLS_TEXT_SIZE];
-	if (relmq__tls_check_keys(t, why))
-		return RELMQ_OK;
-	return relmq__config_refuse(err, file, "%s.tls.%s", section, why);
+	if (!relmq__faults_touch(f, "%s.tls", section) && !relmq__tls_check_keys(t, why))
+		relmq__faults_refuse(f, "%s.tls.%s", section, why);
 }
 
-static relmq_code check_address(
-    const relmq__mysql_settings *m, const char *section, const char *file, relmq__error *err)
+static void check_address(const relmq__mysql_settings *m, const char *section, relmq__faults *f)
 {
-	relmq_code rc = relmq__settings_check_host(m->host, m->port, section, file, err);
-	if (rc == RELMQ_OK)
-		rc = check_hosts(m->hosts, m->host_count, section, file, err);
-	if (rc == RELMQ_OK && m->tls.enabled && m->socket[0] != '\0')
-		rc = relmq__config_refuse(
-		    err, file, "%s.tls: not over mysql.socket, which never leaves this machine", section);
-	return rc;
+	relmq__error err = {};
+	relmq__faults_take(f, relmq__settings_check_host(m->host, m->port, section, f->file, &err), &err);
+	check_hosts(m->hosts, m->host_count, section, f);
+	if (m->tls.enabled && m->socket[0] != '\0')
+		relmq__faults_refuse(f, "%s.tls: not over mysql.socket, which never leaves this machine", section);
 }
 
-relmq_code relmq__settings_check_servers(const relmq__settings *s, const char *file, relmq__error *err)
+void relmq__settings_check_servers(const relmq__settings *s, relmq__faults *f)
 {
 	const relmq__rabbitmq_settings *r = &s->rabbitmq;
 	const relmq__tls_settings database_tls = relmq__tls_of_database(&s->mysql, NULL);
+	relmq__error err = {};
 
-	relmq_code rc = check_address(&s->mysql, "mysql", file, err);
-	if (rc == RELMQ_OK)
-		rc = relmq__settings_check_host(r->host, r->port, "rabbitmq", file, err);
-	if (rc == RELMQ_OK)
-		rc = check_hosts(r->hosts, r->host_count, "rabbitmq", file, err);
-	if (rc == RELMQ_OK)
-		rc = check_tls(&database_tls, "mysql", file, err);
-	if (rc == RELMQ_OK)
-		rc = check_tls(&r->tls, "rabbitmq", file, err);
+	check_address(&s->mysql, "mysql", f);
+	relmq__faults_take(f, relmq__settings_check_host(r->host, r->port, "rabbitmq", f->file, &err), &err);
+	check_hosts(r->hosts, r->host_count, "rabbitmq", f);
+	check_tls(&database_tls, "mysql", f);
+	check_tls(&r->tls, "rabbitmq", f);
 
-	for (size_t i = 0; rc == RELMQ_OK && i < s->reconcile.server_count; i++) {
+	for (size_t i = 0; i < s->reconcile.server_count; i++) {
 		char section[64];
 		(void) snprintf(section, sizeof(section), "reconcile.servers[%zu].mysql", i);
-		rc = check_address(&s->reconcile.servers[i].mysql, section, file, err);
+		check_address(&s->reconcile.servers[i].mysql, section, f);
 	}
-	return rc;
 }

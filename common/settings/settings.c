@@ -39,56 +39,70 @@ void relmq__settings_free(relmq__settings *s)
 
 /* --- loading and showing ------------------------------------------------------------ */
 
-relmq_code relmq__settings_complete_keys(relmq__settings *s, const char *path, relmq__error *err)
+static void complete_monitoring(relmq__settings *s, relmq__faults *f)
 {
-	const char *file = path != NULL ? path : no_file;
+	relmq__error err = {};
+	relmq__faults_take(f, relmq__settings_complete_monitoring(s, f->file, &err), &err);
+	relmq__faults_take(f, relmq__settings_complete_services(s, f->file, &err), &err);
+}
+
+/* A step that lacked memory leaves the settings incomplete, so no later step may read them. */
+void relmq__settings_complete_keys(relmq__settings *s, relmq__faults *f)
+{
 	fill_port(&s->rabbitmq);
 	s->publisher.keep_sent = s->publisher.keep_sent || s->audit;
 
-	relmq_code rc = relmq__settings_check_servers(s, file, err);
-	if (rc == RELMQ_OK)
-		rc = relmq__settings_complete_sagas(s, file, err);
-	if (rc == RELMQ_OK)
-		rc = relmq__settings_complete_queues(&s->consumer, file, err);
-	if (rc == RELMQ_OK)
-		rc = relmq__settings_complete_ladders(s, file, err);
-	if (rc == RELMQ_OK)
-		rc = relmq__settings_share(s, file, err);
-	if (rc == RELMQ_OK)
-		rc = relmq__settings_check_retention(s, file, err);
-	if (rc == RELMQ_OK)
-		rc = relmq__settings_complete_monitoring(s, file, err);
-	if (rc == RELMQ_OK)
-		rc = relmq__settings_complete_services(s, file, err);
-	if (rc == RELMQ_OK)
-		rc = relmq__settings_complete_checks(s, file, err);
-	return rc;
+	relmq__settings_check_servers(s, f);
+	relmq__settings_complete_sagas(s, f);
+	if (!f->lacks_memory)
+		relmq__settings_complete_queues(&s->consumer, f);
+	if (!f->lacks_memory)
+		relmq__settings_complete_ladders(s, f);
+	if (f->lacks_memory)
+		return;
+
+	relmq__settings_share(s, f);
+	relmq__settings_check_retention(s, f);
+	complete_monitoring(s, f);
+	relmq__settings_complete_checks(s, f);
 }
 
-relmq_code relmq__settings_complete(relmq__settings *s, const char *path, relmq__error *err)
+/* Ends the loading of values that are read, or that are freed if `is_read` is false. */
+static relmq_code complete(relmq__settings *s, bool is_read, relmq__faults *f, relmq__error *err)
 {
-	relmq_code rc = relmq__settings_complete_keys(s, path, err);
-	if (rc == RELMQ_OK)
-		rc = relmq__settings_read_secrets(s, path != NULL ? path : no_file, err);
+	if (is_read)
+		relmq__settings_complete_keys(s, f);
+	if (is_read && !f->lacks_memory)
+		relmq__settings_read_secrets(s, f);
 
+	relmq_code rc = relmq__faults_end(f, err);
 	if (rc != RELMQ_OK)
 		relmq__settings_free(s);
 	return rc;
 }
 
+relmq_code relmq__settings_complete(relmq__settings *s, const char *path, relmq__error *err)
+{
+	relmq__faults f = { .file = path != NULL ? path : no_file };
+	return complete(s, true, &f, err);
+}
+
 relmq_code relmq__settings_load(relmq__settings *s, const char *path, relmq__error *err)
 {
+	relmq__faults f = { .file = path };
 	memset(s, 0, sizeof(*s));
-	relmq_code rc = path != NULL ? relmq__config_read(relmq__settings_keys, path, s, NULL, err)
-	                             : relmq__config_default(relmq__settings_keys, s, err);
-	return rc == RELMQ_OK ? relmq__settings_complete(s, path, err) : rc;
+	if (path != NULL)
+		return complete(s, relmq__config_read(relmq__settings_keys, NULL, s, NULL, &f), &f, err);
+
+	relmq_code rc = relmq__config_default(relmq__settings_keys, s, err);
+	return rc == RELMQ_OK ? relmq__settings_complete(s, NULL, err) : rc;
 }
 
 relmq_code relmq__settings_parse(relmq__settings *s, const char *text, relmq__error *err)
 {
+	relmq__faults f = { .file = no_file };
 	memset(s, 0, sizeof(*s));
-	relmq_code rc = relmq__config_read_text(relmq__settings_keys, no_file, text, s, err);
-	return rc == RELMQ_OK ? relmq__settings_complete(s, NULL, err) : rc;
+	return complete(s, relmq__config_read(relmq__settings_keys, text, s, NULL, &f), &f, err);
 }
 
 static bool write_out(relmq__buf *text, FILE *out)

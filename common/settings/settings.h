@@ -11,6 +11,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "settings/faults.h"
 #include "settings/values.h"
 
 typedef enum relmq__secrets_need { /* about the files of secrets and of TLS, and systemd's credentials */
@@ -23,8 +24,8 @@ typedef enum relmq__secrets_need { /* about the files of secrets and of TLS, and
 [[nodiscard]] relmq_code relmq__settings_default(relmq__settings *s, relmq__error *err);
 
 /** Loads the defaults, the file `path` (NULL: none) and the passwords, and checks the keys against each other.
- *  RELMQ_ECONFIG names the file, the key's path and the allowed values. After a failure `s` is zero and needs no
- *  freeing.
+ *  RELMQ_ECONFIG names the file, the key's path and the allowed values, of the first error, and the number of errors.
+ *  After a failure `s` is zero and needs no freeing.
  *
  *  A password is the first line of `password_file`, else comes from the environment, else a credential, else is "". A
  *  relative path starts at the file's folder and is made absolute. So is the program of an exec handler, unless its
@@ -37,8 +38,9 @@ typedef enum relmq__secrets_need { /* about the files of secrets and of TLS, and
 
 /** The second half of loading, for values that are read: the checks across keys, and the secrets. */
 [[nodiscard]] relmq_code relmq__settings_complete(relmq__settings *s, const char *path, relmq__error *err);
-/** Only the checks across keys: reads no secret and no file of TLS. The caller frees `s` also after a failure. */
-[[nodiscard]] relmq_code relmq__settings_complete_keys(relmq__settings *s, const char *path, relmq__error *err);
+/** Only the checks across keys: reads no secret and no file of TLS. Here and below, a function with `f` adds its
+ *  errors there, and goes on. */
+void relmq__settings_complete_keys(relmq__settings *s, relmq__faults *f);
 
 /** Writes the settings as JSON that can be loaded again: a password shows as "(hidden)" or "(none)", and the reader
  *  ignores both. alerts.url is hidden too, and loads again only from alerts.url_file. False: the write failed. */
@@ -57,18 +59,16 @@ int64_t relmq__settings_amqp_port(bool tls);
 
 /* --- servers.c -------------------------------------------------------------------------------- */
 
-/** Checks hosts and TLS of `mysql` and `rabbitmq`, and the addresses of reconcile.servers. RELMQ_ECONFIG begins with
- *  `file`. */
-[[nodiscard]] relmq_code relmq__settings_check_servers(const relmq__settings *s, const char *file, relmq__error *err);
+/** Checks hosts and TLS of `mysql` and `rabbitmq`, and the addresses of reconcile.servers. */
+void relmq__settings_check_servers(const relmq__settings *s, relmq__faults *f);
 /** Checks the key `host` of a section. */
 [[nodiscard]] relmq_code relmq__settings_check_host(
     const char *host, int64_t port, const char *section, const char *file, relmq__error *err);
 
 /* --- queues.c --------------------------------------------------------------------------------- */
 
-/** Gives each consumer queue its name, and checks it and its handler. RELMQ_ECONFIG begins with `file`. */
-[[nodiscard]] relmq_code relmq__settings_complete_queues(
-    relmq__consumer_settings *c, const char *file, relmq__error *err);
+/** Gives each consumer queue its name, and checks it and its handler. */
+void relmq__settings_complete_queues(relmq__consumer_settings *c, relmq__faults *f);
 
 enum { RELMQ__PREFETCH_MAX = 2000 }; /* `concurrency` can raise the prefetch above this */
 /** The prefetch of a queue with this `concurrency`, which may be 0. */
@@ -76,16 +76,16 @@ int64_t relmq__settings_prefetch(const relmq__consumer_settings *c, int64_t conc
 
 /* --- ladders.c -------------------------------------------------------------------------------- */
 
-/** Checks dlx.queues, and adds a ladder for each consumer queue that has none. RELMQ_ECONFIG begins with `file`. */
-[[nodiscard]] relmq_code relmq__settings_complete_ladders(relmq__settings *s, const char *file, relmq__error *err);
+/** Checks dlx.queues, and adds a ladder for each consumer queue that has none. */
+void relmq__settings_complete_ladders(relmq__settings *s, relmq__faults *f);
 /** The entry of a work queue in `dlx.queues`, or NULL. */
 const relmq__dlx_queue *relmq__settings_dlx(const relmq__settings *s, const char *queue);
 /** Appends the ladder that the queue's own entry describes. NULL: out of memory. */
 relmq__dlx_queue *relmq__settings_add_dlx(relmq__dlx_settings *x, const relmq__consumer_queue *q);
 
 /** Checks that the inbox remembers an id for as long as a copy of the message can wait for retries and in parking.
- *  Loading includes this check. The text of RELMQ_ECONFIG begins with `file`. */
-[[nodiscard]] relmq_code relmq__settings_check_retention(const relmq__settings *s, const char *file, relmq__error *err);
+ *  Loading includes this check. */
+void relmq__settings_check_retention(const relmq__settings *s, relmq__faults *f);
 
 /* --- monitoring.c ----------------------------------------------------------------------------- */
 
@@ -104,8 +104,8 @@ void relmq__settings_apply_defaults(relmq__settings *s);
 
 /* Completes and checks the keys `sagas` and `undoes`, and finds the saga of a queue. */
 
-/** Checks the sagas, and adds each saga's queue to consumer.queues if missing. RELMQ_ECONFIG begins with `file`. */
-[[nodiscard]] relmq_code relmq__settings_complete_sagas(relmq__settings *s, const char *file, relmq__error *err);
+/** Checks the sagas, and adds each saga's queue to consumer.queues if missing. */
+void relmq__settings_complete_sagas(relmq__settings *s, relmq__faults *f);
 /** The saga whose queue this is, or NULL. */
 const relmq__saga_settings *relmq__settings_saga(const relmq__settings *s, const char *queue);
 /** Is this the saga's own queue, or one to which it sends? */
@@ -118,8 +118,8 @@ const relmq__consumer_queue *relmq__settings_consumed(const relmq__settings *s, 
 /* How several consumers share a queue: the keys `consumers` and `partitions`. */
 
 /** Checks `consumers` and `partitions` of each consumer queue, and copies them into its ladder. Loading includes this
- *  step. The text of RELMQ_ECONFIG begins with `file`. */
-[[nodiscard]] relmq_code relmq__settings_share(relmq__settings *s, const char *file, relmq__error *err);
+ *  step. */
+void relmq__settings_share(relmq__settings *s, relmq__faults *f);
 
 /** N for a name of the form QUEUE.pN, and else -1. A larger N counts as RELMQ__PARTITIONS_MAX or a little more. */
 int64_t relmq__partition_number(const char *name, const char *queue);
@@ -129,8 +129,8 @@ int64_t relmq__partition_number(const char *name, const char *queue);
 /* The rules between the keys of `checks` and `reconcile`, and look-ups by name. */
 
 /** Checks the keys of `checks` and `reconcile.servers` against each other, and completes the paths of the checks'
- *  commands. RELMQ_ECONFIG begins with `file`. */
-[[nodiscard]] relmq_code relmq__settings_complete_checks(relmq__settings *s, const char *file, relmq__error *err);
+ *  commands. */
+void relmq__settings_complete_checks(relmq__settings *s, relmq__faults *f);
 /** The entry of that name, or NULL. */
 const relmq__check_settings *relmq__settings_check_named(const relmq__settings *s, const char *name);
 const relmq__check_server *relmq__settings_server(const relmq__settings *s, const char *name);
@@ -143,8 +143,8 @@ const relmq__check_server *relmq__settings_server(const relmq__settings *s, cons
 
 /* Where each secret comes from: the configuration's own key, else the environment, else a credential of systemd. */
 
-/** Checks the servers' files of TLS, and fills the passwords and alerts.url. RELMQ_ECONFIG begins with `config`. */
-[[nodiscard]] relmq_code relmq__settings_read_secrets(relmq__settings *s, const char *config, relmq__error *err);
+/** Checks the servers' files of TLS, and fills the passwords and alerts.url. */
+void relmq__settings_read_secrets(relmq__settings *s, relmq__faults *f);
 /** Logs each secret whose file or credential is there and empty. That is no error: an account may need none. */
 void relmq__settings_tell_empty_secrets(const relmq__settings *s);
 

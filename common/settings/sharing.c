@@ -64,7 +64,17 @@ static const char *obstacle_to_holding(const relmq__settings *s, const relmq__co
 	return NULL;
 }
 
-relmq_code relmq__settings_share(relmq__settings *s, const char *file, relmq__error *err)
+/* Is a key in doubt that decides about the queue's order? */
+static bool is_order_in_doubt(const relmq__faults *f, size_t i)
+{
+	static const char *const keys[] = { "queue", "consumers", "partitions", "on_retry", "work_queue" };
+	for (size_t k = 0; k < sizeof(keys) / sizeof(keys[0]); k++)
+		if (relmq__faults_touch(f, "consumer.queues[%zu].%s", i, keys[k]))
+			return true;
+	return relmq__faults_touch(f, "broker publisher.ordering");
+}
+
+void relmq__settings_share(relmq__settings *s, relmq__faults *f)
 {
 	relmq__settings_apply_defaults(s); /* here, because on_retry depends on `consumers` */
 
@@ -72,14 +82,18 @@ relmq_code relmq__settings_share(relmq__settings *s, const char *file, relmq__er
 		relmq__consumer_queue *q = &s->consumer.queues[i];
 		if (s->broker == RELMQ__BROKER_NONE) /* all processes share the keys of every queue anyway */
 			q->partitions = 1;
+		if (is_order_in_doubt(f, i))
+			continue;
 
 		const char *obstacle = q->on_park == RELMQ__PARK_HOLD_KEY ? obstacle_to_holding(s, q) : NULL;
-		if (obstacle != NULL)
-			return relmq__config_refuse(err, file, "consumer.queues[%zu].on_park: %s", i, obstacle);
+		if (obstacle != NULL) {
+			relmq__faults_refuse(f, "consumer.queues[%zu].on_park: %s", i, obstacle);
+			continue;
+		}
 
 		for (relmq__dlx_queue *d = s->dlx.queues; d < s->dlx.queues + s->dlx.queue_count; d++) {
 			if (q->partitions > 1 && relmq__partition_number(d->queue, q->queue) >= 0)
-				return relmq__config_refuse(err, file,
+				relmq__faults_refuse(f,
 				    "consumer.queues[%zu].partitions: the work queue \"%s\" is named like one of "
 				    "them: rename a queue",
 				    i, d->queue);
@@ -87,10 +101,9 @@ relmq_code relmq__settings_share(relmq__settings *s, const char *file, relmq__er
 			if (strcmp(d->queue, q->queue) != 0)
 				continue;
 			if (conflict(q, d) != NULL)
-				return relmq__config_refuse(err, file, "consumer.queues[%zu].%s", i, conflict(q, d));
+				relmq__faults_refuse(f, "consumer.queues[%zu].%s", i, conflict(q, d));
 			d->consumers = q->consumers;
 			d->partitions = q->partitions;
 		}
 	}
-	return RELMQ_OK;
 }

@@ -8,6 +8,7 @@ list(APPEND relmq_library_sources
     common/settings/copy.c
     common/settings/defaults.c
     common/settings/expiry.c
+    common/settings/faults.c
     common/settings/hosts.c
     common/settings/json_schema.c
     common/settings/key.c
@@ -19,6 +20,7 @@ list(APPEND relmq_library_sources
     common/settings/keys_servers.c
     common/settings/ladders.c
     common/settings/login.c
+    common/settings/meant.c
     common/settings/monitoring.c
     common/settings/queues.c
     common/settings/removed.c

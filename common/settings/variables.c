@@ -27,8 +27,7 @@ typedef struct variable {
 typedef struct loader {
 	relmq__settings *s;
 	relmq__sources *from;
-	relmq__buf yielded; /* names of the variables that the file overrides, for one remark */
-	relmq__error *err;
+	relmq__error *err; /* the latest error */
 } loader;
 
 /* --- the names ---------------------------------------------------------------------- */
@@ -225,28 +224,31 @@ static bool is_from_file(const loader *l, const char *name)
 	return l->from->variable[v - all] == NULL && in_file(l->from, v->path) != NULL;
 }
 
-/* Does the file win over this variable? It does for MySQL's host, port, socket, user and database, because scripts
- * export those for their own programs, beside a file that says otherwise. A socket variable also yields to any host. */
-static bool yields(const loader *l, const variable *v)
+/* The key that wins over this variable; or NULL. The file wins for MySQL's host, port, socket, user and database,
+ * because scripts export those for their own programs, beside a file that says otherwise. A socket variable also yields
+ * to any host. */
+static const variable *yields_to(const loader *l, const variable *v)
 {
-	static const char *const address[] = { "RELMQ_MYSQL_HOST", "RELMQ_MYSQL_PORT", "RELMQ_MYSQL_SOCKET" };
-	bool is_address = false, file_has_address = is_from_file(l, "RELMQ_MYSQL_HOSTS");
-	for (size_t i = 0; i < sizeof(address) / sizeof(address[0]); i++) {
-		is_address |= strcmp(v->name, address[i]) == 0;
-		file_has_address |= is_from_file(l, address[i]);
-	}
+	static const char *const address[] = { "RELMQ_MYSQL_HOST", "RELMQ_MYSQL_PORT", "RELMQ_MYSQL_SOCKET",
+		"RELMQ_MYSQL_HOSTS" };
+	bool is_socket = strcmp(v->name, "RELMQ_MYSQL_SOCKET") == 0;
+	bool is_address = is_socket || strcmp(v->name, address[0]) == 0 || strcmp(v->name, address[1]) == 0;
+	bool is_login = strcmp(v->name, "RELMQ_MYSQL_USER") == 0 || strcmp(v->name, "RELMQ_MYSQL_DATABASE") == 0;
 
-	if (strcmp(v->name, "RELMQ_MYSQL_USER") == 0 || strcmp(v->name, "RELMQ_MYSQL_DATABASE") == 0)
-		return is_from_file(l, v->name);
+	if ((is_address || is_login) && is_from_file(l, v->name))
+		return v;
+	for (size_t i = 0; is_address && i < sizeof(address) / sizeof(address[0]); i++)
+		if (is_from_file(l, address[i]))
+			return find(address[i]);
 
-	bool has_host = origin(l->from, find("RELMQ_MYSQL_HOST")) != NULL;
-	return (is_address && file_has_address) || (strcmp(v->name, "RELMQ_MYSQL_SOCKET") == 0 && has_host);
+	const variable *host = find("RELMQ_MYSQL_HOST");
+	return is_socket && origin(l->from, host) != NULL ? host : NULL;
 }
 
-static relmq_code set(loader *l, const variable *v, const char *text, const variable *by)
+static void set(loader *l, const variable *v, const char *text, const variable *by)
 {
 	l->from->variable[v - all] = by->name;
-	return relmq__config_set(v->key, v->path, text, (char *) l->s + v->base, &l->from->notes, l->err);
+	relmq__config_set(relmq__settings_keys, v->key, v->path, text, (char *) l->s + v->base, &l->from->notes);
 }
 
 static bool is_instead(const variable *a, const variable *b)
@@ -257,16 +259,15 @@ static bool is_instead(const variable *a, const variable *b)
 /* A variable for `host` takes the place of the file's `hosts`, and the reverse. */
 static relmq_code displace(loader *l, const variable *v)
 {
-	relmq_code rc = RELMQ_OK;
-	for (const variable *other = all + URLS; rc == RELMQ_OK && other < all + count; other++) {
+	for (const variable *other = all + URLS; other < all + count; other++) {
 		if ((!is_instead(v, other) && !is_instead(other, v)) || origin(l->from, other) == NULL)
 			continue;
 		if (origin(l->from, other) == other->name)
 			return relmq__config_refuse(
 			    l->err, v->name, "cannot stand together with %s; set one of the two", other->name);
-		rc = set(l, other, NULL, v);
+		set(l, other, NULL, v);
 	}
-	return rc;
+	return RELMQ_OK;
 }
 
 /* Copies a variable's value without the newline in which a Secret of Kubernetes often ends. The password of a server
@@ -293,10 +294,8 @@ static void remark_reference(loader *l, const variable *v, const char *text)
 
 static relmq_code apply_key(loader *l, const variable *v, const char *text)
 {
-	if (yields(l, v)) {
-		relmq__buf_addf(&l->yielded, "%s%s", l->yielded.len > 0 ? ", " : "", v->name);
+	if (yields_to(l, v) != NULL)
 		return RELMQ_OK;
-	}
 
 	bool may_be_url = is_secret(v) || strcmp(strrchr(v->name, '_'), "_URL") == 0 || text[0] == '[';
 	if (!may_be_url && strstr(text, "://") != NULL)
@@ -305,7 +304,9 @@ static relmq_code apply_key(loader *l, const variable *v, const char *text)
 		remark_reference(l, v, text);
 
 	relmq_code rc = displace(l, v);
-	return rc == RELMQ_OK ? set(l, v, text, v) : rc;
+	if (rc == RELMQ_OK)
+		set(l, v, text, v);
+	return rc;
 }
 
 static relmq_code apply_url(loader *l, const variable *url, const char *text)
@@ -346,23 +347,81 @@ static relmq_code apply_url(loader *l, const variable *url, const char *text)
 	return rc == RELMQ_OK ? rc : relmq__fail_nomem(l->err);
 }
 
-static relmq_code apply(loader *l, const variable *first, const variable *end)
+static void apply(loader *l, const variable *first, const variable *end)
 {
-	relmq_code rc = RELMQ_OK;
-	for (const variable *v = first; rc == RELMQ_OK && v < end; v++) {
+	relmq__faults *f = &l->from->notes.faults;
+	for (const variable *v = first; !relmq__faults_are_final(f) && v < end; v++) {
 		const char *value = value_of(v);
 		if (value == NULL || origin(l->from, v) == v->name)
 			continue;
 
+		if (v->key == NULL &&
+		    relmq__faults_touch(f, "%s.tls", v->path)) { /* a URL's TLS depends on these keys */
+			relmq__faults_doubt(f, v->path);
+			continue;
+		}
+
 		char *text = without_newline(v, value);
-		if (text == NULL)
-			return relmq__fail_nomem(l->err);
-		rc = v->key != NULL ? apply_key(l, v, text) : apply_url(l, v, text);
+		if (text == NULL) {
+			f->lacks_memory = true;
+			return;
+		}
+
+		relmq_code rc = v->key != NULL ? apply_key(l, v, text) : apply_url(l, v, text);
+		if (rc != RELMQ_OK)
+			relmq__faults_add(f, v->path, l->err);
 
 		explicit_bzero(text, strlen(text));
 		free(text);
 	}
-	return rc;
+}
+
+/* --- variables that are not used ---------------------------------------------------- */
+
+/* Is the variable's value in force all the same? */
+static bool is_in_force(const relmq__settings *s, const variable *v, const char *text)
+{
+	const relmq__mysql_settings *m = &s->mysql;
+	if (strcmp(v->path, "mysql.port") == 0)
+		return m->socket[0] == '\0' && strtoll(text, NULL, 10) == m->port;
+	if (strcmp(v->path, "mysql.host") == 0 && (m->socket[0] != '\0' || m->host_count > 0))
+		return false;
+	return strcmp(text_at(s, v), text) == 0;
+}
+
+/* The key that names a secret's file, if that is set; or NULL. */
+static const variable *file_of_secret(const relmq__settings *s, const variable *v)
+{
+	char name[RELMQ__VARIABLE_SIZE + 8];
+	(void) snprintf(name, sizeof(name), "%s_FILE", v->name);
+	const variable *file = v->key->type == RELMQ__CONFIG_SECRET ? find(name) : NULL;
+	return file != NULL && text_at(s, file)[0] != '\0' ? file : NULL;
+}
+
+/* Remarks on each variable that has yielded, and shows no value. That is a warning if the variable would have made a
+ * difference. But variables for both a host and a socket cannot be meant for relmq: a script, such as that of the test
+ * servers, then describes a server to all its programs. */
+static void remark_yielded(loader *l)
+{
+	bool are_for_others =
+	    value_of(find("RELMQ_MYSQL_HOST")) != NULL && value_of(find("RELMQ_MYSQL_SOCKET")) != NULL;
+
+	for (const variable *v = all + URLS; v < all + count; v++) {
+		const char *value = value_of(v);
+		if (value == NULL)
+			continue;
+		const variable *winner = origin(l->from, v) == v->name ? file_of_secret(l->s, v) : yields_to(l, v);
+		char *text = winner != NULL ? without_newline(v, value) : NULL;
+		if (text == NULL)
+			continue;
+
+		bool matters = !are_for_others && !is_in_force(l->s, v, text);
+		relmq__config_remark(&l->from->notes, matters ? RELMQ_LOG_WARN : RELMQ_LOG_DEBUG,
+		    "%s: not used, because %s sets %s, which comes first; remove one of the two", v->name,
+		    origin(l->from, winner), winner->path);
+		explicit_bzero(text, strlen(text));
+		free(text);
+	}
 }
 
 /* --- loading ------------------------------------------------------------------------ */
@@ -396,69 +455,78 @@ static void blame_line(const relmq__sources *from, relmq__error *err)
 		(void) relmq__config_refuse(err, place, "%s", rest + 2);
 }
 
-/* Remarks on the variables that the file has overridden. Scripts export them on purpose, so the level is debug, unless
- * RELMQ_MYSQL_HOST names another host than the one in use. */
-static void remark_yielded(loader *l)
+/* Reads the file and the variables. False: the settings are not fit for the checks across keys. */
+static bool read_values(relmq__settings *s, relmq__sources *from)
 {
-	const char *host = value_of(find("RELMQ_MYSQL_HOST"));
-	bool differs = host != NULL && strcmp(host, l->s->mysql.host) != 0;
-	relmq__config_remark(&l->from->notes, differs ? RELMQ_LOG_INFO : RELMQ_LOG_DEBUG,
-	    "%s: not used, because the file's keys come first, and a host before a socket", l->yielded.data);
+	relmq__error err = {};
+	loader l = { .s = s, .from = from, .err = &err };
+	relmq__faults *f = &from->notes.faults;
+
+	if (from->file != NULL && !relmq__config_read(relmq__settings_keys, NULL, s, &from->notes, f))
+		return false;
+	if (from->file == NULL && relmq__config_default(relmq__settings_keys, s, &err) != RELMQ_OK)
+		f->lacks_memory = true;
+
+	/* The keys' variables come before the URLs, whose TLS depends on them, and again after, so that they win. */
+	apply(&l, all + URLS, all + count);
+	apply(&l, all, all + count);
+	return !relmq__faults_are_final(f);
 }
 
-/* Applies the keys' variables before the URLs, whose TLS depends on them, and again after, so that they win. */
+static void check_across_keys(relmq__secrets_need need, relmq__settings *s, relmq__sources *from)
+{
+	relmq__error err = {};
+	relmq__faults *f = &from->notes.faults;
+	size_t first = f->count;
+
+	relmq__settings_complete_keys(s, f);
+	if (need == RELMQ__SECRETS_NEEDED && !f->lacks_memory)
+		relmq__settings_read_secrets(s, f);
+	if (need == RELMQ__SECRETS_WANTED && !f->lacks_memory) {
+		relmq__faults unread = { .file = f->file };
+		relmq__settings_read_secrets(s, &unread);
+		f->lacks_memory = relmq__faults_end(&unread, &from->unread) == RELMQ_ENOMEM;
+	}
+
+	if (!relmq__faults_touch(f, "broker rabbitmq.host rabbitmq.hosts rabbitmq.management_url rabbitmq.tls"))
+		relmq__faults_take(f, relmq__tls_check_broker(s, f->file, &err), &err);
+
+	for (size_t i = first; i < f->count; i++) {
+		blame_variable(from, &f->errors[i]);
+		blame_line(from, &f->errors[i]);
+	}
+}
+
 relmq_code relmq__variables_load_for(
     relmq__secrets_need need, relmq__settings *s, const char *path, relmq__sources *from, relmq__error *err)
 {
-	loader l = { .s = s, .from = from, .err = err };
+	relmq__faults *f = &from->notes.faults;
 	memset(s, 0, sizeof(*s));
-	*from = (relmq__sources){ .file = path };
+	*from = (relmq__sources){ .file = path, .notes.faults.file = path != NULL ? path : "configuration" };
 	(void) pthread_once(&listed, list_keys);
 
 	for (char **entry = environ; entry != NULL && *entry != NULL; entry++)
 		remark_unknown(&from->notes, *entry);
 
-	relmq_code rc = path != NULL ? relmq__config_read(relmq__settings_keys, path, s, &from->notes, err)
-	                             : relmq__config_default(relmq__settings_keys, s, err);
-	if (rc == RELMQ_OK)
-		rc = apply(&l, all + URLS, all + count);
+	bool is_read = read_values(s, from);
+	if (is_read)
+		check_across_keys(need, s, from);
+	if (f->count == 0 && !f->lacks_memory)
+		remark_yielded(&(loader){ .s = s, .from = from });
 
-	relmq__buf_reset(&l.yielded);
-	if (rc == RELMQ_OK)
-		rc = apply(&l, all, all + count);
-	if (rc == RELMQ_OK && l.yielded.len > 0)
-		remark_yielded(&l);
-	relmq__buf_free(&l.yielded);
-
-	if (rc == RELMQ_OK && from->notes.remarks.failed)
-		rc = relmq__fail_nomem(err);
-	if (rc != RELMQ_OK) {
+	if (from->notes.remarks.failed)
+		f->lacks_memory = true;
+	if (!is_read || f->lacks_memory)
 		relmq__settings_free(s);
-		return rc;
-	}
-
-	const char *name = path != NULL ? path : "configuration";
-	rc = relmq__settings_complete_keys(s, path, err);
-	if (rc == RELMQ_OK && need == RELMQ__SECRETS_NEEDED)
-		rc = relmq__settings_read_secrets(s, name, err);
-	if (rc == RELMQ_OK && need == RELMQ__SECRETS_WANTED &&
-	    relmq__settings_read_secrets(s, name, &from->unread) == RELMQ_ENOMEM)
-		rc = relmq__fail_nomem(err);
-	if (rc == RELMQ_OK)
-		rc = relmq__tls_check_broker(s, path, err);
-	if (rc != RELMQ_OK)
-		relmq__settings_free(s);
-
-	if (rc == RELMQ_ECONFIG) {
-		blame_variable(from, err);
-		blame_line(from, err);
-	}
-	return rc;
+	return relmq__faults_sum_up(f, err);
 }
 
 relmq_code relmq__variables_load(relmq__settings *s, const char *path, relmq__sources *from, relmq__error *err)
 {
-	return relmq__variables_load_for(RELMQ__SECRETS_NEEDED, s, path, from, err);
+	relmq_code rc = relmq__variables_load_for(RELMQ__SECRETS_NEEDED, s, path, from, err);
+	if (rc != RELMQ_OK)
+		relmq__settings_free(s);
+	return rc;
 }
 
 void relmq__variables_free(relmq__sources *from)

@@ -18,11 +18,12 @@ typedef struct relmq__sources { /* where the values came from */
 	relmq__error unread;                   /* with RELMQ__SECRETS_WANTED: why a file could not be used */
 } relmq__sources;
 
-/** Like relmq__settings_load(). RELMQ_ECONFIG begins with the variable, if one is at fault, and shows no secret. Free
- *  `from` also after a failure. */
+/** Like relmq__settings_load(). RELMQ_ECONFIG begins with the variable, if one is at fault, and shows no secret. All
+ *  errors are in from->notes.faults. Free `from` also after a failure. */
 [[nodiscard]] relmq_code relmq__variables_load(
     relmq__settings *s, const char *path, relmq__sources *from, relmq__error *err);
-/** Like relmq__variables_load(), for a command that can do without secrets. */
+/** Like relmq__variables_load(), for a command that can do without secrets. Free `s` also after a failure: it is
+ *  zero then, or has stand-ins for the keys in doubt, and is fit only for a review of the handlers' texts. */
 [[nodiscard]] relmq_code relmq__variables_load_for(
     relmq__secrets_need need, relmq__settings *s, const char *path, relmq__sources *from, relmq__error *err);
 void relmq__variables_free(relmq__sources *from);

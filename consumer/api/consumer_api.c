@@ -167,13 +167,19 @@ static relmq_code split_tiers(const char *text, relmq__dlx_queue *q, relmq__erro
 		if (tier == NULL)
 			return relmq__fail_nomem(err);
 
-		if (q->tier_count == RELMQ_TIERS_MAX || relmq__duration_ms(tier) <= 0) {
-			free(tier);
+		int64_t ms = -1;
+		const char *why = relmq__duration_parse(tier, &ms);
+		free(tier);
+		if (q->tier_count == RELMQ_TIERS_MAX || ms <= 0)
 			return relmq__fail(err, RELMQ_ECONFIG, 0,
-			    "retry_tiers: at most %d durations such as 5s, with commas between", RELMQ_TIERS_MAX);
-		}
+			    "retry_tiers: at most %d durations such as 5s, with commas between%s%s", RELMQ_TIERS_MAX,
+			    why != NULL ? "; " : "", why != NULL ? why : "");
 
-		q->tiers[q->tier_count++] = tier;
+		char shortest[RELMQ__DURATION_SIZE]; /* as the configuration keeps it */
+		relmq__duration_text(ms, shortest);
+		q->tiers[q->tier_count] = strdup(shortest);
+		if (q->tiers[q->tier_count++] == NULL)
+			return relmq__fail_nomem(err);
 		text += text[n] == ',' ? n + 1 : n;
 	}
 	return RELMQ_OK;
@@ -253,7 +259,12 @@ static relmq_code add_queue(relmq_consumer *c, const char *queue, relmq__error *
 
 	c->entries[c->engine.queue_count] = entry;
 	code = apply_to_queue(c, &c->settings.consumer.queues[entry], ladder, err);
-	return code == RELMQ_OK ? relmq__settings_share(&c->settings, "options", err) : code;
+	if (code != RELMQ_OK)
+		return code;
+
+	relmq__faults faults = { .file = "options" };
+	relmq__settings_share(&c->settings, &faults);
+	return relmq__faults_end(&faults, err);
 }
 
 static relmq_code register_handler(
@@ -344,7 +355,9 @@ static relmq_code run(relmq_consumer *c, relmq__error *err)
 	if (e->queue_count == 0)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "no queue has a handler");
 
-	relmq_code code = relmq__settings_check_retention(&c->settings, "options", err);
+	relmq__faults faults = { .file = "options" };
+	relmq__settings_check_retention(&c->settings, &faults);
+	relmq_code code = relmq__faults_end(&faults, err);
 	if (code != RELMQ_OK)
 		return code;
 

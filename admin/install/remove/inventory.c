@@ -126,6 +126,15 @@ static relmq_code add_tier(relmq__remover *r, relmq__inventory *inventory, const
 	return add_member(r, inventory, name, false);
 }
 
+/* 0.7.0 knew only one whole number with a short unit. A queue such as QUEUE.retry.1h30m or QUEUE.retry.5min is not
+ * relmq's. */
+static bool is_tier_delay(const char *text)
+{
+	const char *unit = text + strspn(text, "0123456789");
+	bool is_short = strcmp(unit, "ms") == 0 || (strlen(unit) == 1 && strchr("smhd", unit[0]) != NULL);
+	return text[0] != '0' && unit > text && is_short;
+}
+
 /* Adds the tiers and partitions that the management API lists: only the broker knows tiers from before the queue had a
  * row, and partitions that no consumer has used. A queue belongs to the ladder only if it sends its dead letters as
  * relmq's queues do. */
@@ -142,7 +151,7 @@ static relmq_code add_listed(relmq__remover *r, relmq__inventory *inventory, con
 		const char *name = relmq__member_text(q, "name");
 		const char *target = relmq__member_text(json_object_get(q, "arguments"), "x-dead-letter-routing-key");
 		int64_t number = relmq__partition_number(name, inventory->queue);
-		if (strncmp(name, prefix, strlen(prefix)) == 0 && relmq__duration_ms(name + strlen(prefix)) > 0 &&
+		if (strncmp(name, prefix, strlen(prefix)) == 0 && is_tier_delay(name + strlen(prefix)) &&
 		    strcmp(target, inventory->queue) == 0)
 			code = add_member(r, inventory, name, false);
 		else if (number >= *partitions && number < RELMQ__PARTITIONS_MAX && strcmp(target, parking) == 0)

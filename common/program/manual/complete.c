@@ -43,13 +43,14 @@ static void offer_names(const relmq__settings *s, relmq__offer kind)
 static void offer_configured(const char *config, relmq__offer kind)
 {
 	relmq__settings s = { 0 };
-	relmq__error err;
+	relmq__faults faults = { .file = config };
 	struct stat file;
 	if (config == NULL || stat(config, &file) != 0 || !S_ISREG(file.st_mode))
 		return;
 
-	if (relmq__config_read(relmq__settings_keys, config, &s, NULL, &err) == RELMQ_OK)
+	if (relmq__config_read(relmq__settings_keys, NULL, &s, NULL, &faults) && faults.count == 0)
 		offer_names(&s, kind);
+	relmq__faults_free(&faults);
 	relmq__config_free(relmq__settings_keys, &s);
 }
 

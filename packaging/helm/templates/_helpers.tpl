@@ -28,9 +28,16 @@ app.kubernetes.io/component: {{ last . }}
 {{/* Takes a part and a section. The 15 s are for closing connections and ending handlers. */}}
 {{- define "relmq.grace" -}}
 {{- $timeout := include "relmq.setting" (concat . (list "shutdown_timeout" "30s")) }}
-{{- $unit := get (dict "ms" 1 "s" 1000 "m" 60000 "h" 3600000 "d" 86400000) (regexReplaceAll "^[0-9]+" $timeout "")
-  | required (printf "%s.shutdown_timeout: %s is no duration such as 30s" (last .) $timeout) }}
-{{- div (mul (regexFind "^[0-9]+" $timeout | atoi) $unit) 1000 | add 15 }}
+{{- $units := dict "s" 1000 "m" 60000 "h" 3600000 "d" 86400000 "w" 604800000 }}
+{{- $error := printf "%s.shutdown_timeout: %s is no duration such as 30s" (last .) $timeout }}
+{{- if not (regexMatch "^ *([0-9]+([.][0-9]+)? *[a-z]+ *)+$" $timeout) }}{{ fail $error }}{{ end }}
+{{- $ms := 0.0 }}
+{{- range regexFindAll "[0-9.]+ *[a-z]+" $timeout -1 }}
+{{- $name := regexFind "[a-z]+" . }}
+{{- $unit := ternary 1 (get $units (trunc 1 $name)) (regexMatch "^(ms|milli)" $name) | required $error }}
+{{- $ms = addf $ms (mulf (regexFind "[0-9.]+" . | float64) $unit) }}
+{{- end }}
+{{- div (int64 $ms) 1000 | add 15 }}
 {{- end }}
 
 {{/* Not empty if the configuration has work for a consumer. */}}

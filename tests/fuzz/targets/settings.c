@@ -1,9 +1,10 @@
 /* settings.c - a configuration file is refused with one readable line, or is accepted and shown as an equivalent
- * file. Only a masked URL keeps that file from loading. */
+ * file. Only a masked URL keeps that file from loading. Comments and trailing commas change nothing else. */
 #include "settings/settings.h"
 
 #include "base/utf8.h"
 #include "fuzz/fuzz.h"
+#include "json/text.h"
 
 static bool is_line(const char *text)
 {
@@ -45,12 +46,34 @@ static void check_shown(const relmq__settings *s)
 	relmq__buf_free(&second);
 }
 
+static size_t count_lines(const relmq__buf *text)
+{
+	size_t lines = 0;
+	for (size_t i = 0; i < text->len; i++)
+		lines += text->data[i] == '\n';
+	return lines;
+}
+
+static void check_blanking(const relmq__buf *text)
+{
+	char why[100];
+	relmq__buf blanked = { 0 };
+	relmq__buf_add(&blanked, text->data, text->len);
+	relmq__json_blank_comments(&blanked);
+
+	FUZZ_CHECK(count_lines(&blanked) == count_lines(text), "%s", text->data);
+	if (relmq__json_check(text->data, text->len, why, sizeof(why)))
+		FUZZ_CHECK(fuzz_same(text, &blanked), "strict JSON has become %s", blanked.data);
+	relmq__buf_free(&blanked);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	relmq__settings s;
 	relmq__error err = {};
 	fuzz_input in = fuzz_begin(data, size);
 	relmq__buf text = fuzz_next(&in);
+	check_blanking(&text);
 	if (relmq__settings_parse(&s, text.data, &err) == RELMQ_OK)
 		check_shown(&s);
 	else

@@ -389,14 +389,19 @@ Test(program, the_first_signal_stops)
 	}
 }
 
-static void reload_says(child *c, const char *json, const char *said)
+static void next_line_says(child *c, const char *said)
 {
 	char line[512] = "";
-	(void) scratch_text("c.json", json);
-	cr_assert_eq(kill(c->pid, SIGHUP), 0);
 	for (size_t n = 0; n + 1 < sizeof(line) && strchr(line, '\n') == NULL; n++)
 		cr_assert_eq(read(c->err, line + n, 1), 1);
 	cr_expect_not_null(strstr(line, said), "%s", line);
+}
+
+static void reload_says(child *c, const char *json, const char *said)
+{
+	(void) scratch_text("c.json", json);
+	cr_assert_eq(kill(c->pid, SIGHUP), 0);
+	next_line_says(c, said);
 }
 
 Test(program, sighup_reloads_the_log_level_and_a_bad_file_changes_nothing)
@@ -412,6 +417,8 @@ Test(program, sighup_reloads_the_log_level_and_a_bad_file_changes_nothing)
 	    "\"publisher\":{\"retry_delays\":[\"1s\"]}}",
 	    "a restart is needed for mysql.password_file, publisher.retry_delays\n");
 	reload_says(&c, "{\"log\":{\"level\":\"warn\"},\"dlx\":1}", "the old configuration stays in force");
+	reload_says(&c, "{\"audit\":1, /* and */ \"dlx\":1,}", "is 1 (the first of 2 errors)\n");
+	next_line_says(&c, "c.json: dlx: must be an object");
 	cr_assert_eq(kill(c.pid, SIGTERM), 0);
 	cr_expect_eq(finish(&c), RELMQ__EXIT_OK);
 	cr_expect_not_null(strstr(c.err_text, "debug server: a detail"), "%s", c.err_text);

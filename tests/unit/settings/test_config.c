@@ -72,10 +72,18 @@ static const relmq__config_key table[] = {
 	{ .key = NULL },
 };
 
+static relmq_code read_file(const char *file, outer *o, relmq__error *err)
+{
+	relmq__faults f = { .file = file };
+	memset(o, 0, sizeof(*o));
+	if (relmq__config_read(table, NULL, o, NULL, &f) && f.count > 0)
+		relmq__config_free(table, o);
+	return relmq__faults_end(&f, err);
+}
+
 static relmq_code load(const char *json, outer *o, relmq__error *err)
 {
-	memset(o, 0, sizeof(*o));
-	return relmq__config_read(table, scratch_text("c.json", json), o, NULL, err);
+	return read_file(scratch_text("c.json", json), o, err);
 }
 
 Test(config, an_empty_object_is_all_defaults, .fini = scratch_remove)
@@ -149,7 +157,7 @@ Test(config, every_type_is_read, .fini = scratch_remove)
 	cr_assert_eq(o.wait_count, 2);
 	cr_expect_eq(o.waits[1], 9);
 	cr_assert_eq(o.tier_count, 2);
-	cr_expect_str_eq(o.tiers[0], "60s", "kept as written");
+	cr_expect_str_eq(o.tiers[0], "1m", "in its shortest form");
 	cr_assert_eq(o.list_count, 2);
 	cr_expect_eq(o.list[0].n, 3);
 	cr_expect_eq(o.list[1].n, 0);
@@ -166,12 +174,18 @@ static const struct {
 	{ "[]", ": must be a JSON object" },
 	{ "{\n\"text\": x}", ":2:9: not valid JSON: invalid token" },
 	{ "{\"text\":\"\xff\"}", ":1:9: not valid JSON: unable to decode byte 0xff" },
-	{ "{\"text\":\"\\\",}//\",\n\"flag\":true,\n}",
-	    ":2:12: not valid JSON: a trailing comma is not allowed: remove it" },
-	{ "{\"words\":[\"a\", ]}", ":1:14: not valid JSON: a trailing comma is not allowed: remove it" },
-	{ "{\r\n // x\r\n}", ":2:2: not valid JSON: a comment is not allowed: remove it" },
-	{ "# x\n{}", ":1:1: not valid JSON: a comment is not allowed: remove it" },
-	{ "{} /* x */", ":1:4: not valid JSON: a comment is not allowed: remove it" },
+	{ "// only\n", ":2:0: not valid JSON: the text is empty" },
+	{ "{\"words\":[,]}", ":1:11: not valid JSON: a value is missing before this comma" },
+	{ "{\"words\":[\"a\",,]}", ":1:15: not valid JSON: a value is missing before this comma" },
+	{ "{\"text\":/**/,}", ":1:13: not valid JSON: a value is missing before this comma" },
+	{ "{\n /* x\n}", ":2:2: not valid JSON: this comment does not end: add */" },
+	{ "{} /*/", ":1:4: not valid JSON: this comment does not end: add */" },
+	{ "{/* \n \u00e9\u20ac */\"text\": x}", ":2:15: not valid JSON: invalid token" },
+	{ "{\"number\":1/**/0}", ":1:16: not valid JSON: '}' expected" },
+	{ "{# \"flag\":1,\n/* {\n*/\"flag\":1,}", ":3: flag: must be true or false, is 1" },
+	{ "{\"flag\":1,\"number\":0,\"x\":0}",
+	    ": unknown key \"x\"; allowed here: text, path, flag, number, wait, seconds, colour, words, waits, tiers, "
+	    "list, sub (the first of 3 errors)" },
 	{ "{\"text\": x,}", ":1:10: not valid JSON: invalid token" },
 	{ "{'text':1}", ":1:2: not valid JSON: text needs straight double quotes (\")" },
 	{ "{\u201ctext\u201d:1}", ":1:2: not valid JSON: text needs straight double quotes (\")" },
@@ -200,16 +214,16 @@ static const struct {
 	{ "{\"number\":{}}", ": number: must be a whole number from 1 to 10, is an object" },
 	{ "{\"wait\":5}",
 	    ": wait: must be a duration like \"5s\", from \"20ms\" to \"1h\" (units ms, "
-	    "s, m, h, d), is 5" },
+	    "s, m, h, d), is 5; write it in quotes, with a unit" },
 	{ "{\"wait\":\"5\"}",
 	    ": wait: must be a duration like \"5s\", from \"20ms\" to \"1h\" (units "
-	    "ms, s, m, h, d), is \"5\"" },
+	    "ms, s, m, h, d), is \"5\"; each number needs its unit" },
 	{ "{\"wait\":\"19ms\"}",
 	    ": wait: must be a duration like \"5s\", from \"20ms\" to \"1h\" "
 	    "(units ms, s, m, h, d), is \"19ms\"" },
 	{ "{\"seconds\":\"1500ms\"}",
 	    ": seconds: must be a duration like \"5s\", from \"1s\" to "
-	    "\"1m\" (units s, m, h, d), is \"1500ms\"" },
+	    "\"1m\" (units s, m, h, d), is \"1500ms\"; it is no whole number of seconds" },
 	{ "{\"colour\":\"blue\"}", ": colour: must be \"red\" or \"green\", is \"blue\"" },
 	{ "{\"colour\":\"Red\"}", ": colour: must be \"red\" or \"green\", is \"Red\"; write it in lower case" },
 	{ "{\"words\":\"a\"}", ": words: must be a list of 0 to 3 texts, is \"a\"" },
@@ -259,6 +273,23 @@ Test(config, a_refusal_says_where_what_is_allowed_and_what_is_there, .fini = scr
 	}
 }
 
+Test(config, comments_and_trailing_commas_are_accepted_outside_strings, .fini = scratch_remove)
+{
+	static const char *const texts[] = {
+		"{\"text\":\"\\\",}//#\",\n\"words\":[\"/*\",\"*/\" , ],\n}",
+		"# \"\n{// '\r\"text\"/***/:/* \xe9 // */\"\\\",}//#\",\"words\":[\"/*\",\"*/\",// ]\n]} // end",
+	};
+	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+		outer o;
+		relmq__error err = {};
+		cr_assert_eq(load(texts[i], &o, &err), RELMQ_OK, "%s", err.text);
+		cr_expect_str_eq(o.text, "\",}//#");
+		cr_assert_eq(o.word_count, 2);
+		cr_expect_str_eq(o.words[1], "*/");
+		relmq__config_free(table, &o);
+	}
+}
+
 /* A syntax error may be next to a secret, so the surrounding text is not shown. */
 Test(config, a_syntax_error_quotes_nothing, .fini = scratch_remove)
 {
@@ -297,7 +328,7 @@ Test(config, files_that_cannot_be_read)
 	for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
 		outer o = { 0 };
 		relmq__error err;
-		cr_expect_eq(relmq__config_read(table, files[i].file, &o, NULL, &err), RELMQ_ECONFIG);
+		cr_expect_eq(read_file(files[i].file, &o, &err), RELMQ_ECONFIG);
 		cr_expect_str_eq(err.text, files[i].text);
 		cr_expect_eq(err.native, files[i].native);
 		cr_expect_eq(err.origin, files[i].native != 0 ? RELMQ_FROM_OS : RELMQ_FROM_LIB);
@@ -310,13 +341,13 @@ Test(config, a_relative_path_starts_at_the_file, .fini = scratch_remove)
 	char want[128];
 	char *full;
 	const char *file = scratch_text("c.json", "{\"path\":\"sub/pw\"}");
-	cr_assert_eq(relmq__config_read(table, file, &o, NULL, NULL), RELMQ_OK);
+	cr_assert_eq(read_file(file, &o, NULL), RELMQ_OK);
 	full = realpath(scratch, NULL);
 	(void) snprintf(want, sizeof(want), "%s/sub/pw", full);
 	cr_expect_str_eq(o.path, want);
 	relmq__config_free(table, &o);
 	cr_assert_eq(chdir(scratch), 0);
-	cr_assert_eq(relmq__config_read(table, "c.json", &o, NULL, NULL), RELMQ_OK);
+	cr_assert_eq(read_file("c.json", &o, NULL), RELMQ_OK);
 	cr_expect_str_eq(o.path, want);
 	relmq__config_free(table, &o);
 	free(full);
@@ -345,7 +376,7 @@ Test(config, what_is_shown_can_be_read_again, .fini = scratch_remove)
 	cr_expect_eq(strncmp(first.data, second.data, (size_t) (none - second.data)), 0);
 	cr_expect_str_eq(strstr(first.data, "\"flag\""), strstr(second.data, "\"flag\""));
 	cr_expect_eq(again.wait, 90000);
-	cr_expect_str_eq(again.tiers[0], "60s");
+	cr_expect_str_eq(again.tiers[0], "1m");
 	relmq__buf_free(&first);
 	relmq__buf_free(&second);
 	relmq__config_free(table, &o);
@@ -373,24 +404,60 @@ static const struct {
 	{ "7d", 604800000 },
 	{ "9223372036854775799ms", INT64_C(9223372036854775799) },
 	{ "106751991167d", INT64_C(9223372036828800000) },
-	{ "106751991168d", -1 },
-	{ "99999999999999999999s", -1 },
-	{ "", -1 },
-	{ "5", -1 },
-	{ "s", -1 },
-	{ "5 s", -1 },
-	{ " 5s", -1 },
-	{ "5s ", -1 },
-	{ "5S", -1 },
-	{ "05s", -1 },
-	{ "00s", -1 },
-	{ "-5s", -1 },
-	{ "+5s", -1 },
-	{ "1.5s", -1 },
-	{ "1m30s", -1 },
-	{ "5sec", -1 },
-	{ "0x5s", -1 },
+	{ "90 s", 90000 },
+	{ " 5s ", 5000 },
+	{ "05s", 5000 },
+	{ "1.5s", 1500 },
+	{ "4.35s", 4350 },
+	{ "0.001s", 1 },
+	{ "1.500000000000000000000000s", 1500 },
+	{ "0.0009765625w", 590625 },
+	{ "1h30m", 5400000 },
+	{ "1h 05m", 3900000 },
+	{ "1w1d1h1m1s1ms", 694861001 },
+	{ "5sec", 5000 },
+	{ "2 hours 1 minute", 7260000 },
 };
+
+static const struct {
+	const char *text, *cause;
+} no_durations[] = {
+	{ "106751991168d", "too long" },
+	{ "106751991167d 24h", "too long" },
+	{ "99999999999999999999s", "too long" },
+	{ "", "a number and a unit" },
+	{ "s", "a number and a unit" },
+	{ "-5s", "a number and a unit" },
+	{ ".5s", "a number and a unit" },
+	{ "1h-5m", "a number and a unit" },
+	{ "PT5S", "a number and a unit" },
+	{ "5", "needs its unit" },
+	{ "5.s", "needs its unit" },
+	{ "1h30", "needs its unit" },
+	{ "1:30", "needs its unit" },
+	{ "1 000ms", "needs its unit" },
+	{ "1,5s", "with a point" },
+	{ "1,000ms", "without a separator" },
+	{ "1.000ms", "no decimals" },
+	{ "0.0005s", "no whole number of milliseconds" },
+	{ "1.00000000000000000001d", "no whole number of milliseconds" },
+	{ "5M", "lower case" },
+	{ "1 month", "write days" },
+	{ "30m1h", "the largest first" },
+	{ "5s5s", "each unit once" },
+	{ "5us", "does not know" },
+	{ "1e3s", "does not know" },
+};
+
+Test(duration, a_refusal_has_its_cause)
+{
+	for (size_t i = 0; i < sizeof(no_durations) / sizeof(no_durations[0]); i++) {
+		int64_t ms = 0;
+		const char *why = relmq__duration_parse(no_durations[i].text, &ms);
+		cr_assert(why != NULL && ms == -1, "%s", no_durations[i].text);
+		cr_expect_not_null(strstr(why, no_durations[i].cause), "%s: %s", no_durations[i].text, why);
+	}
+}
 
 Test(duration, texts_to_milliseconds_and_back)
 {

@@ -89,7 +89,7 @@ class Schema(Case):
                 [], {"msyql": {}}, {"mysql": {"prot": 1}}, {"mysql": []}, {"mysql": {"port": "3306"}},
                 {"mysql": {"port": 65536}}, {"mysql": {"port": 1.5}}, {"mysql": {"password": "secret"}},
                 {"broker": "kafka"}, {"$schema": 1}, {"publisher": {"doorbell": "true"}}, {"publisher": {"lease": 10}},
-                {"publisher": {"lease": "10 s"}}, {"publisher": {"lease": "0s"}}, {"publisher": {"retry_delays": []}},
+                {"publisher": {"lease": "1m30"}}, {"publisher": {"lease": "0s"}}, {"publisher": {"retry_delays": []}},
                 {"publisher": {"retry_delays": ["soon"]}}, {"consumer": {"queues": [{"queue": "q"}]}},
                 queue(queue=""), queue(on_retry="hold"), queue({"kind": "lua"}), queue({"kind": "http"}),
                 queue({"kind": "exec"}), queue(sql_handler("DO 0", url="http://127.0.0.1/")), queue(sql_handler(1)),
@@ -97,6 +97,14 @@ class Schema(Case):
             with self.subTest(config):
                 self.assertNotEqual(self.faults(config), [])
                 self.judge(config, 2)
+
+    def test_it_knows_durations_as_the_programs_do(self):
+        for text, status in [("1h30m", 0), ("1.5s", 0), (" 90 s", 0), ("2 weeks 1ms", 0), ("0s", 0), ("", 2), (" ", 2),
+                             ("1,5s", 2), ("1.0ms", 2), ("30m1h", 2), ("5M", 2), ("1mo", 2)]:
+            with self.subTest(text):
+                config = {"consumer": {"parking_age": text}}
+                self.assertEqual(bool(self.faults(config)), bool(status))
+                self.judge(config, status)
 
     def test_all_programs_judge_statements_alike(self):
         for config, status, text in [

@@ -141,7 +141,7 @@ Test(settings, the_inbox_remembers_for_longer_than_a_copy_lives)
 	}
 }
 
-Test(settings, written_ladders_stay_as_written)
+Test(settings, written_ladders_keep_their_delays)
 {
 	relmq__settings s;
 	relmq__error err = {};
@@ -153,7 +153,7 @@ Test(settings, written_ladders_stay_as_written)
 	cr_assert_eq(s.dlx.queue_count, 2);
 	const relmq__dlx_queue *d = relmq__settings_dlx(&s, "a");
 	cr_assert_eq(d->tier_count, 2);
-	cr_expect_str_eq(d->tiers[0], "60s");
+	cr_expect_str_eq(d->tiers[0], "1m");
 	cr_expect_str_eq(d->tiers[1], "200ms");
 	relmq__settings_free(&s);
 }
