@@ -277,10 +277,25 @@ static relmq_code remark_reference(reader *r, const relmq__config_key *k, json_t
 	return RELMQ_OK;
 }
 
+/* A name may begin or end with a blank, so relmq cannot refuse or trim one. But it usually comes from pasting. */
+static void remark_blanks(reader *r, const relmq__config_key *k, json_t *value)
+{
+	const char *text = text_of(value);
+	bool is_name = k->type == RELMQ__CONFIG_STRING || k->type == RELMQ__CONFIG_PATH;
+	if (r->notes == NULL || !is_name || (k->flags & RELMQ__CONFIG_CODE) != 0 || text == NULL || text[0] == '\0')
+		return;
+
+	if (text[0] == ' ' || text[strlen(text) - 1] == ' ')
+		relmq__config_remark(r->notes, RELMQ_LOG_WARN,
+		    "%s: %s: begins or ends with a blank, which counts; remove it if it is a mistake", place(r, NULL),
+		    r->path);
+}
+
 static relmq_code read_value(reader *r, const relmq__config_key *k, json_t *value, void *at)
 {
 	if (remark_reference(r, k, value) != RELMQ_OK)
 		return RELMQ_ECONFIG;
+	remark_blanks(r, k, value);
 	note_unset(k, at, false);
 
 	switch (k->type) {

@@ -69,6 +69,16 @@ relmq_code relmq__config_file_text(const char *file, size_t max, relmq__buf *out
 	return rc == RELMQ_OK ? accept_text(file, out, start, err) : rc;
 }
 
+/* jansson says what it expected, and not what people usually forget there. */
+static const char *syntax_advice(const char *mistake)
+{
+	if (strcmp(mistake, "invalid token") == 0 || strcmp(mistake, "string or '}' expected") == 0)
+		return "; put keys and texts in double quotes";
+	if (strcmp(mistake, "'}' expected") == 0 || strcmp(mistake, "']' expected") == 0)
+		return "; a comma, a bracket or quotes may be missing";
+	return strcmp(mistake, "invalid escape") == 0 ? "; write each backslash twice" : "";
+}
+
 /* jansson quotes the text around a mistake, and that text may be a misplaced password. The quote is kept only for a
  * duplicate key; line and column are enough for other mistakes. */
 static relmq_code refuse_syntax(const char *file, json_error_t *e, relmq__error *err)
@@ -83,7 +93,8 @@ static relmq_code refuse_syntax(const char *file, json_error_t *e, relmq__error 
 
 	relmq__buf where = { 0 };
 	relmq__buf_addf(&where, "%s:%d:%d", file, e->line, e->column);
-	relmq_code rc = relmq__config_refuse(err, where.failed ? file : where.data, "not valid JSON: %s", e->text);
+	relmq_code rc = relmq__config_refuse(
+	    err, where.failed ? file : where.data, "not valid JSON: %s%s", e->text, syntax_advice(e->text));
 	relmq__buf_free(&where);
 	return rc;
 }

@@ -131,6 +131,10 @@ class AsTyped(Case):
         self.assertIn("not 1h30: each number needs its unit",
                       self.judge({}, "parked", "list", "--older", "1h30", status=2).stderr)
 
+    def test_a_blank_around_a_name_is_kept_and_told(self):
+        said = self.judge(queues({"queue": "orders "}), "--check-config").stderr
+        self.assertIn("c.json: consumer.queues[0].queue: begins or ends with a blank", said)
+
     def test_a_size_or_a_rate_with_a_unit_is_refused(self):
         self.assertIn("such as 8388608 for 8 MiB", self.errors({}, RELMQ_PUBLISHER_WINDOW_BYTES="8MB")[0])
         self.assertIn("per second", self.errors(queues({"rate": "100/m"}))[0])

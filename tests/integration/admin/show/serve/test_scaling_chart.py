@@ -88,6 +88,13 @@ class Chart(unittest.TestCase):
         self.assertEqual(config_of(render({"autoscaling": {"enabled": True, "minReplicas": 1}}))["alerts"],
                          {"after": "2m"})
 
+    def test_the_grace_period_reads_a_duration_as_relmq_does(self):
+        for timeout, seconds in ("1m30s", 90), ("1.5 min", 90), ("2500ms", 2):
+            values = {"config": {"publisher": {"shutdown_timeout": timeout}}}
+            self.assertIn(f"terminationGracePeriodSeconds: {seconds + 15}\n", helm(values).stdout)
+        for timeout in "30", "5x":
+            self.assertIn("no duration", helm({"config": {"publisher": {"shutdown_timeout": timeout}}}, status=1).stderr)
+
     def test_mistakes_are_named(self):
         for mistake, text in (({"serve": {"replicas": 0}}, "serve.replicas"), ({"config": {}}, "needs consumers"),
                               ({"autoscaling": {"enabled": True, "minReplicas": 5}}, "minReplicas"),
