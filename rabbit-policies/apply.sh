@@ -13,7 +13,8 @@ usage: apply.sh [OPTIONS] QUEUE...
 Sets two policies for each work queue QUEUE: one for QUEUE, and one for
 QUEUE.parked. The queues need not exist yet.
 
-  --config FILE            take queues and virtual host from the programs' configuration
+  --config FILE            take queues and virtual host from the programs' configuration. That needs
+                           relmq; without it, FILE is the output of relmq setup --print plan
   --vhost V                virtual host (default /)
   --node N                 Erlang node, as in rabbitmqctl -n
   --nodes 1|3              set what is right for so many nodes (default: as the cluster has)

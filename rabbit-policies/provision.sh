@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 #
 # provision.sh - make a virtual host for a service, and an account with the least rights for each of relmq's programs.
-# Safe to run again: correct settings stay, and widened rights are narrowed again.
+# Safe to run again: correct settings stay, and widened rights are narrowed again. relmq says what the rights are.
 
 # shellcheck disable=SC2016 # $names in quotes are variables of jq
 set -euo pipefail
@@ -11,8 +11,9 @@ usage() {
 usage: provision.sh [OPTIONS] --passwords DIR --vhost V QUEUE...
        provision.sh [OPTIONS] --passwords DIR --config relmq.json
 
-Makes the virtual host V and the accounts V-publisher, V-consumer and V-dlx for relmq-publisher,
-relmq-consumer and relmq parked, with rights on the work queues QUEUE and their parking queues.
+Makes the virtual host V and the accounts P-publisher, P-consumer and P-dlx for relmq-publisher,
+relmq-consumer and relmq's commands, with rights on the work queues QUEUE and their parking queues.
+Needs relmq. For a new service, prefer the script that relmq setup --print broker prints.
 
   --passwords DIR      folder with a file for each account, called after it: its first line is the
                        password. A file that is missing is made, with a new one. rabbitmq.password_file
@@ -20,10 +21,12 @@ relmq-consumer and relmq parked, with rights on the work queues QUEUE and their 
   --exchange X         messages of the outbox go to exchange X too (may be given several times)
   --partitions         rights on the partitions QUEUE.p0, ... too (default: if --config gives QUEUE
                        partitions, or if it has some)
-  --prefix P           names of the accounts: P-publisher, ... (default V; relmq for vhost /)
+  --prefix P           the service's name (default: mysql.database of --config. Without --config, or if
+                       V-consumer serves these queues already: V, or relmq for vhost /)
+  --narrow             let the accounts lose queues and exchanges that are not named any more
   --max-connections N  limits of the virtual host; -1: none. Without these two, what
   --max-queues N       was set before stays.
-  --config FILE        take queues, their bindings' exchanges and the virtual host from the programs' configuration
+  --config FILE        take queues, exchanges and the virtual host from the programs' configuration
   --node N             Erlang node, as in rabbitmqctl -n
   --dry-run            print what would be done; change nothing
 
@@ -38,34 +41,75 @@ USAGE
 
 valued+=(config passwords prefix max-connections max-queues)
 repeated+=(exchange)
-plain+=(partitions dry-run)
+plain+=(partitions narrow dry-run)
 
 main() {
-	local program plan
+	local user
 	parse_options "$@"
+	find_relmq "run the script that \`relmq setup --print broker\` prints where it is installed"
 	take_queues
 	passwords=${option[passwords]:-}
 	[[ -n $passwords ]] || die "--passwords DIR is needed: a folder for the accounts' passwords"
-	prefix=${option[prefix]:-$vhost}
-	[[ $prefix != / ]] || prefix=relmq
-	# The prefix becomes a file name and an argument.
-	[[ $prefix != */* && $prefix != -* ]] || die "--prefix is needed: accounts cannot be called after $prefix"
-	read_bound_exchanges
+
 	connect
+	choose_prefix
+	plan_rights
+	refuse_narrowing
+
 	provide_vhost
 	provide_limits
-	plan=$(evaluate provision)
-	[[ $plan != refused$'\x1f'* ]] || die "${plan#*$'\x1f'}"
-	mapfile -t partitioned < <(printf '%s' "$plan")
-	for program in publisher consumer dlx; do
-		provide_account "$prefix-$program"
-		provide_rights "$prefix-$program" "$program"
+	for user in "$prefix"-{publisher,consumer,dlx}; do
+		provide_account "$user"
+		provide_rights "$user"
 	done
 }
 
-read_bound_exchanges() {
-	mapfile -t bound < <(jq -r '[.consumer.queues[]? | select(.queue | IN($ARGS.positional[])) | .bindings[]?.exchange]
-		| unique[]' --args -- "${queues[@]}" <"${option[config]:-/dev/null}")
+# 0.7.0 called the accounts after the virtual host. Where it has done so for these queues, the names stay.
+choose_prefix() {
+	local service
+	service=$(jq -r '.service // empty' <<<"$known")
+	prefix=$vhost
+	[[ $prefix != / ]] || prefix=relmq
+
+	if [[ -n ${option[prefix]:-} ]]; then
+		prefix=${option[prefix]}
+	elif [[ -n $service ]] && ! has 'any(.permissions[] | select(.user == $user and .vhost == $vhost);
+		.read as $read | any($ladders[].queue; test($read)))' \
+		--arg user "$prefix-consumer" --argjson ladders "$ladders"; then
+		prefix=$service
+		! has 'any(.permissions[]; .user == $user and .vhost != $vhost)' --arg user "$prefix-consumer" ||
+			die "nothing was changed: account $prefix-consumer serves another virtual host: give --prefix"
+	fi
+
+	# The prefix becomes a file name and an argument.
+	[[ $prefix != */* && $prefix != -* ]] || die "--prefix is needed: accounts cannot be called after $prefix"
+}
+
+# Sets $wanted to the permissions by account. The exchanges of --exchange and of the bindings may also be written to.
+plan_rights() {
+	local queues_only least with_writing
+	queues_only=$(evaluate provision)
+	[[ $queues_only != refused$'\x1f'* ]] || die "${queues_only#*$'\x1f'}"
+
+	jq --argjson known "$known" '.publisher.exchanges = $known.exchanges' <<<"$queues_only" >"$tmp/least.json"
+	jq --arg more "${option[exchange]:-}" '.publisher.exchanges += ($more | split("\n"))
+		+ [.consumer.queues[].bindings[].exchange] | .publisher.exchanges |= unique' "$tmp/least.json" >"$tmp/more.json"
+	least=$(plan_of "$tmp/least.json")
+	with_writing=$(plan_of "$tmp/more.json")
+
+	wanted=$(jq -s -c --arg prefix "$prefix" 'map(.permissions) as [$least, $more]
+		| {publisher: "relay", consumer: "consumer", dlx: "admin"}
+		| with_entries({key: "\($prefix)-\(.key)", value: ($least[.value] + ($more[.value] | {write}))})' \
+		<<<"$least$with_writing")
+}
+
+refuse_narrowing() {
+	local loss
+	[[ -z ${option[narrow]:-} ]] || return 0
+	loss=$(evaluate narrowing --argjson wanted "$wanted")
+	[[ -z $loss ]] ||
+		die "nothing was changed: $loss: if they are another service's, give this one its own --prefix;" \
+			"if nothing uses them any more, add --narrow"
 }
 
 unchanged() { printf '%s: unchanged\n' "$1"; }
@@ -133,49 +177,14 @@ make_password() { # FILE
 	printf '%s: made, with a new password\n' "$1"
 }
 
-# What each program needs, and why, is a table in README.md; a test takes each right away in turn.
-provide_rights() { # USER PROGRAM
-	local work home partitions='' configure='^$' write='^amq\.default$' read='^$'
-	work="($(alternatives "${queues[@]}"))"
-	home="^$work\\.relmq-home"
-	((${#partitioned[@]} == 0)) || partitions="|^($(alternatives "${partitioned[@]}"))\\.p[0-9]+\$"
-	mapfile -t exchanges < <(printf '%s' "${option[exchange]:-}")
-	exchanges+=("${bound[@]}")
-	if [[ $2 != consumer && ${#exchanges[@]} -gt 0 ]]; then
-		write="^(amq\\.default|$(alternatives "${exchanges[@]}"))\$"
-	fi
-	case $2 in
-	consumer)
-		configure="^$work(\\.parked)?\$$partitions"
-		read="^$work\$$partitions"
-		if ((${#bound[@]} > 0)); then # to make a postponed binding
-			read+="|^($(alternatives "${bound[@]}"))\$"
-			write+="|^$work\$"
-		fi
-		;;
-	dlx)
-		configure="^$work(\\.parked)?\$$partitions"
-		if ((${#bound[@]} > 0)); then # a binding reads its exchange, and writes to its queue
-			configure+="|^($(alternatives "${bound[@]}"))\$"
-			write+="|^$work\$"
-		fi
-		read=$configure
-		;;
-	esac
-	if [[ $2 != publisher ]]; then # the exchanges that name a queue's database
-		configure+="|$home" write+="|$home" read+="|$home"
-	fi
-	if has 'any(.permissions[]; . == {$user, $vhost, $configure, $write, $read})' --arg user "$1" \
-		--arg configure "$configure" --arg write "$write" --arg read "$read"; then
+provide_rights() { # USER
+	local patterns
+	if has 'any(.permissions[]; . == {$user, $vhost} + $wanted[$user])' --arg user "$1" --argjson wanted "$wanted"; then
 		unchanged "rights of $1"
 	else
-		change "rights of $1" set_permissions -p "$vhost" -- "$1" "$configure" "$write" "$read"
+		mapfile -t patterns < <(jq -r --arg user "$1" '.[$user] | .configure, .write, .read' <<<"$wanted")
+		change "rights of $1" set_permissions -p "$vhost" -- "$1" "${patterns[@]}"
 	fi
-}
-
-# Names as a regular expression that fits them and nothing else.
-alternatives() {
-	printf '%s\n' "$@" | sed 's/[][\\.^$|?*+(){}]/\\&/g' | paste -s -d '|'
 }
 
 main "$@"

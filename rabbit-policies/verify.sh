@@ -15,7 +15,8 @@ a quorum queue with enough members, which policy applies, each key of the policy
 of the arguments, where dead letters go, and that the consumer timeout is longer than the longest handler.
 
   --config FILE   take queues, partitions and virtual host from the programs' configuration, and
-                  whether messages are to keep an order (without it: yes)
+                  whether messages are to keep an order (without it: yes). That needs relmq; without
+                  it, FILE is the output of relmq setup --print plan
   --longest-handler D
                   how long a handler may take, e.g. 45m (default: the longest handler_timeout
                   of the http and exec handlers in --config)

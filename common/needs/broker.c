@@ -174,7 +174,7 @@ void relmq__broker_needs_pattern(
 
 /* --- exchanges ------------------------------------------------------------------------------- */
 
-/* Like relmq__own_exchange(), with repeats. */
+/* Counts through the exchanges as the file names them, with repeats. NULL: `index` is past the last. */
 static const char *named_exchange(const relmq__settings *s, size_t index)
 {
 	if (index < s->publisher.exchange_count)
@@ -190,19 +190,15 @@ static const char *named_exchange(const relmq__settings *s, size_t index)
 	return NULL;
 }
 
-const char *relmq__own_exchange(const relmq__settings *s, size_t index)
+const char *relmq__next_exchange(const relmq__settings *s, size_t *at)
 {
-	for (size_t at = 0; named_exchange(s, at) != NULL; at++) {
-		const char *exchange = named_exchange(s, at);
-		size_t first = 0;
+	for (const char *exchange; (exchange = named_exchange(s, *at)) != NULL;) {
+		size_t index = (*at)++, first = 0;
 		while (strcmp(named_exchange(s, first), exchange) != 0)
 			first++;
 
-		if (first < at)
-			continue;
-		if (index == 0)
+		if (first == index)
 			return exchange;
-		index--;
 	}
 	return NULL;
 }

@@ -26,8 +26,8 @@ void relmq__broker_needs_pattern(
 /** The tag that such an account needs, or "". */
 const char *relmq__broker_needs_tag(const relmq__settings *s, unsigned programs);
 
-/** Counts through `publisher.exchanges` and then the bindings' exchanges, each once. NULL: `index` is past the last. */
-const char *relmq__own_exchange(const relmq__settings *s, size_t index);
+/** The next of `publisher.exchanges` and the bindings' exchanges, each once; or NULL. `*at` is 0 at first. */
+const char *relmq__next_exchange(const relmq__settings *s, size_t *at);
 
 /** Writes the rows as a Markdown table, for docs/reference/RIGHTS.md. */
 void relmq__broker_needs_describe(FILE *out);

@@ -2,12 +2,12 @@
 #include "publisher/wire/pool.h"
 
 #include <poll.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/clock.h"
 #include "base/contact.h"
 #include "base/error.h"
+#include "base/fit.h"
 #include "base/log.h"
 #include "base/loops.h"
 #include "base/minmax.h"
@@ -81,8 +81,9 @@ static void explain_denial(relmq__item *item)
 	if (!is_denied || item->exchange.len == 0 || strstr(item->reason, "access to exchange") == NULL)
 		return;
 
-	(void) snprintf(item->reason, sizeof(item->reason), "%s",
-	    "403 ACCESS_REFUSED: the account may not write to the exchange: name it in publisher.exchanges, and " RELMQ__PERMISSIONS_REMEDY);
+	(void) relmq__fit_text(item->reason, sizeof(item->reason),
+	    "403 ACCESS_REFUSED: the account may not write to the exchange: name it in publisher.exchanges, and %s",
+	    RELMQ__PERMISSIONS_REMEDY);
 }
 
 static void on_outcome(void *arg, relmq__item *item, relmq__outcome outcome)

@@ -2,7 +2,7 @@
 # go. `evaluate` in common.sh joins this file, policy.jq and the file of a script, and passes in:
 #
 #   $version, $nodes   the oldest node's version, and how many nodes count
-#   $ladders           the work queues that were named; see config.jq
+#   $ladders           the work queues that were named, as in the plan that README.md describes
 #   $node_timeout      consumer_timeout of the nodes: milliseconds, "none", or null if it was not asked for
 #   $cluster, $definitions, $queues     cluster_status, export_definitions, list_queues
 #   $kinds             work.json, parked.json

@@ -92,13 +92,43 @@ duration_option() { # NAME
 	printf '%s' "$ms"
 }
 
-# Queues and virtual host; both may come from the configuration file of the programs. $ladders holds what
-# config.jq says of each queue.
+# Sets $relmq to the program that was installed with these scripts, or else to the one in PATH.
+find_relmq() { # WHAT-TO-DO-WITHOUT-IT
+	relmq=$lib/../../../../bin/relmq
+	[[ $lib == */share/relmq/rabbit-policies/lib && -x $relmq ]] || relmq=$(command -v relmq) ||
+		die "relmq is not in PATH: $1"
+}
+
+# What `relmq setup --print plan` says of a configuration. Only relmq knows the file's syntax and defaults.
+plan_of() { # FILE
+	local why
+	"$relmq" setup --print plan --config "$1" 2>/dev/null && return
+	why=$("$relmq" setup --print plan --config "$1" 2>&1 >/dev/null) || true
+	die "${why%%$'\n'*}"
+}
+
+# The plan for --config, which names a configuration or a plan.
+read_plan() {
+	local file=${option[config]} copy
+	[[ -r $file ]] || die "$file cannot be read"
+	if [[ ! -f $file ]]; then # a pipe can be read only once
+		copy=$(mktemp)
+		# shellcheck disable=SC2064 # the variable is gone by then
+		trap "rm -f -- ${copy@Q}" EXIT
+		cat -- "$file" >"$copy"
+		file=$copy
+	fi
+
+	jq -c -e 'select(.relmq_plan == 1)' "$file" 2>/dev/null && return
+	find_relmq "run \`relmq setup --print plan > plan.json\` where it is installed, and give that file as --config"
+	plan_of "$file"
+}
+
+# Queues and virtual host; both may come from --config. $known is the plan, and $ladders what it says of each queue.
 take_queues() {
-	local queue config=${option[config]:-/dev/null} known
-	known=$(jq -c -f "$lib/config.jq" "$config" 2>/dev/null) ||
-		die "$config cannot be read as JSON with relmq's keys: relmq-consumer --show-config says why"
-	known=${known:-'{"vhost":"/","ladders":[]}'}
+	local queue
+	known='{"vhost": "/", "ladders": [], "exchanges": []}'
+	[[ -z ${option[config]:-} ]] || known=$(read_plan)
 	vhost=${option[vhost]:-$(jq -r .vhost <<<"$known")}
 	ladders=$(jq -c '.ladders as $known | if $ARGS.positional == [] then $known else
 		$ARGS.positional | map(. as $queue

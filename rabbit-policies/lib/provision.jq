@@ -1,4 +1,9 @@
-# provision.jq - the work queues that have partitions, one a line. Or one line of "refused" and the reason. Follows
-# policy.jq.
+# provision.jq - the configuration from which relmq makes the permissions of provision.sh's accounts. Or "refused" and
+# the reason. Follows policy.jq.
 
-first("refused\u001f" + strangers($ladders[].queue)) // ($ladders[].queue | select(has_partitions(.)))
+first("refused\u001f" + strangers($ladders[].queue))
+// {consumer: {queues: [$ladders[] | {
+	queue,
+	partitions: (if has_partitions(.queue) then 2 else 1 end),
+	bindings: (.bound // [] | unique | map({exchange: .})),
+	handler: {kind: "sql", statements: ["DO 0"]}}]}}

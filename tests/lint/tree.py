@@ -201,15 +201,6 @@ def check_includes(tree: Tree) -> Findings:
             users[circle[1]] = [user for user in users[circle[1]] if user != circle[0]]
 
 
-def check_kinds(tree: Tree) -> Findings:
-    """The policy scripts run where relmq is not installed, so they have their own list of the external handlers."""
-    script = "rabbit-policies/lib/config.jq"
-    external = re.findall(r"X\(\w+, (\w+), true\)", tree.get("common/settings/handler_kinds.h", ""))
-    wanted = "IN(%s)" % ", ".join(f'"{name}"' for name in external)
-    if external and wanted not in tree.get(script, ""):
-        yield f"{script}: the external kinds of handler differ from their table: write {wanted}"
-
-
 def anchors(page: str) -> set[str]:
     return {re.sub(r"[^\w -]", "", title.lower()).replace(" ", "-") for title in re.findall(r"(?m)^#+ (.*)", page)}
 
@@ -322,7 +313,7 @@ def check_shipped(tree: Tree) -> Findings:
     """A message that names a script or a page by its path in the source, which an installation does not have."""
     for path, source in tree.items():
         if path.startswith(SOURCES) and path.endswith((".c", ".h")) and not path.startswith("common/program/manual/"):
-            for each in texts(re.sub(r'(relmq__shipped\(\s*)"[^"]*"', r"\1", source)):
+            for each in texts(re.sub(r'(relmq__shipped\(\s*|#embed )"[^"]*"', r"\1", source)):
                 if named := re.search(r"[\w/.-]*\w\.(sh|md)\b", each.text):
                     yield f"{path}:{each.line}: a message names {named[0]}: write relmq__shipped()"
 
@@ -344,7 +335,7 @@ def check_cuts(tree: Tree) -> Findings:
 
 
 CHECKS: dict[str, Callable[[Tree], Findings]] = {
-    "words": check_words, "headings": check_headings, "width": check_width, "kinds": check_kinds, "keys": check_keys,
+    "words": check_words, "headings": check_headings, "width": check_width, "keys": check_keys,
     "includes": check_includes, "links": check_links, "paths": check_paths, "excerpts": check_excerpts,
     "released": check_released, "tables": check_tables, "owners": check_owners, "quoting": check_quoting,
     "names": check_names, "times": check_times, "shipped": check_shipped, "cuts": check_cuts,

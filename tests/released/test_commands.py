@@ -164,4 +164,5 @@ class Commands(OldAndNew):
                 old = OLD_SOURCE / "rabbit-policies" / script
                 tried = " ".join(line for line in lines if line.startswith(script))
                 self.assertLessEqual(flags(self.output(old, "--help")), flags(tried))
-                self.call(SOURCE / "rabbit-policies" / script, *words, timeout=3 * SOON_S)
+                self.call(SOURCE / "rabbit-policies" / script, *words, timeout=3 * SOON_S,
+                          env={"PATH": f"{NEW}:{ENV['PATH']}"})

@@ -1,5 +1,5 @@
-/* admin/broker/policy/plan.c - prints what the scripts in rabbit-policies/ need to know of a configuration, so that they
- * work out none of its defaults. rabbit-policies/README.md describes the members. */
+/* admin/broker/policy/plan.c - prints what the scripts in rabbit-policies/ need to know of a configuration, so that
+ * they work out none of its defaults. rabbit-policies/README.md describes the members. */
 #include "admin/broker/policy/policy.h"
 #include "needs/broker.h"
 #include "program/program.h"

@@ -1,7 +1,7 @@
 /* admin/install/handover/broker.c - prints the script by which a broker's administrator prepares for a service.
  *
- * broker.sh has the commands. This file writes what the service needs into it, and users' text only as quoted words. The
- * script asks the broker for its version and size, so each key of a policy comes with the least of both. */
+ * broker.sh has the commands. This file writes what the service needs into it, and users' text only as quoted words.
+ * The script asks the broker for its version and size, so each key of a policy comes with the least of both. */
 #include <ctype.h>
 #include <limits.h>
 #include <stdlib.h>
@@ -20,7 +20,7 @@ static const char commands[] = {
 #embed "broker.sh" suffix(, 0)
 };
 
-static const char PLACEHOLDER[] = "# @SERVICE@\n";
+static const char PLACEHOLDER[] = "vhost='' service='' priority='' longest_handler_ms='' # @SERVICE@\n";
 
 typedef struct script {
 	relmq__buf text;
@@ -82,8 +82,8 @@ static void add_exchanges(script *out, const relmq__settings *s)
 {
 	const char *heading = "\n\t# The exchanges among these names.\n";
 
-	for (size_t i = 0; relmq__own_exchange(s, i) != NULL; i++) {
-		const char *exchange = relmq__own_exchange(s, i);
+	size_t at = 0;
+	for (const char *exchange; (exchange = relmq__next_exchange(s, &at)) != NULL;) {
 		if (relmq__settings_dlx(s, exchange) != NULL)
 			continue;
 

@@ -12,7 +12,7 @@
 #   --same-name   an exchange and another service's queue may have one name, and so share their permissions
 set -euf
 
-# @SERVICE@
+vhost='' service='' priority='' longest_handler_ms='' # @SERVICE@
 
 # --- The rest is the same for every service. ---
 
@@ -69,10 +69,13 @@ read_broker() {
 	[ "$version" = "$oldest" ] ||
 		refuse "this script is for RabbitMQ $version, but a node has $oldest: print it without --rabbitmq"
 
-	users=$(list list_users) vhosts=$(list list_vhosts name) permissions='' policies='' queues=''
+	users=$(list list_users)
+	vhosts=$(list list_vhosts name)
+	permissions='' policies='' queues=''
 	if row "$vhosts" "$vhost" >/dev/null; then
 		permissions=$(list list_permissions -p "$vhost")
-		policies=$(list list_policies -p "$vhost" | cut -f 2-)
+		policies=$(list list_policies -p "$vhost")
+		policies=$(column "$policies" 2-)
 		queues=$(list list_queues -p "$vhost" name type policy arguments)
 	fi
 }
@@ -80,7 +83,7 @@ read_broker() {
 tags_of() { row "$users" "$1" | tr -d '[],'; }
 
 check_account() { # NAME TAG CONFIGURE WRITE READ
-	count=$((count + 1)) password=''
+	count=$((count + 1)) accounts=$accounts$1$tab password=''
 	[ -t 0 ] || IFS= read -r password || true
 	eval "password_$count=\$password"
 	[ -t 0 ] || [ -n "$password" ] || row "$users" "$1" >/dev/null ||
@@ -147,12 +150,13 @@ check_policy() { # NAME QUEUE PATTERN OWNER
 	[ "$4" = own ] || return 0
 
 	# Whoever may read or configure this name, but not the parking queue, was given it for an exchange.
-	stranger=$(printf '%s\n' "$permissions" | queue=${3%\$} awk -F '\t' '
+	stranger=$(printf '%s\n' "$permissions" | queue=${3%\$} accounts=$accounts awk -F '\t' '
 		BEGIN { queue = ENVIRON["queue"]; sub(/\(\\\.p\[0-9\]\+\)\?$/, "", queue) }
+		index(ENVIRON["accounts"], "\t" $1 "\t") { next }
 		queue !~ /\\\.parked$/ { all = "|" $2 "|" $4 "|" }
 		index(all, "|" queue "$|") && !index(all, "|" queue "\\.parked$|") { print $1; exit }')
 	[ -z "$stranger" ] || [ -n "$same_name" ] ||
-		refuse "account $stranger could use the queue $2 by its permissions on an exchange of that name:" \
+		refuse "account $stranger could use the queue $2 by a permission that seems meant for an exchange:" \
 			"rename one, or run this with --same-name"
 
 	now=$(row "$queues" "$2") || return 0
@@ -221,7 +225,7 @@ main() {
 	done
 
 	read_broker
-	step=check count=0
+	step=check count=0 accounts=$tab
 	wanted
 
 	step=set count=0

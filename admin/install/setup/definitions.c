@@ -40,8 +40,8 @@ static void add_queue(const char *vhost, const relmq__ladder_part *part, relmq__
 static void add_exchanges(const relmq__settings *s, relmq__buf *out)
 {
 	relmq__json_array(out, "exchanges");
-	for (size_t i = 0; relmq__own_exchange(s, i) != NULL; i++) {
-		const char *exchange = relmq__own_exchange(s, i);
+	size_t at = 0;
+	for (const char *exchange; (exchange = relmq__next_exchange(s, &at)) != NULL;) {
 		if (relmq__exchange_is_reserved(exchange))
 			continue;
 
@@ -107,7 +107,7 @@ bool relmq__setup_print_definitions(relmq__setup *setup, bool with_vhost)
 
 	if (relmq__bindings_read(NULL, s, &setup->bindings, NULL) != RELMQ_OK)
 		out.failed = true;
-	if (relmq__own_exchange(s, 0) != NULL)
+	if (setup->bindings.count > 0 || s->publisher.exchange_count > 0)
 		add_exchanges(s, &out);
 	if (setup->bindings.count > 0)
 		add_bindings(s->rabbitmq.vhost, &setup->bindings, &out);

@@ -24,7 +24,8 @@ static char *command(const char *name, const char *arguments)
 	const char *dir = getenv("RELMQ_STACK_DIR");
 	cr_assert_not_null(dir, "run under tests/support/with-stack.sh");
 	int len = asprintf(&line,
-	    "RABBITMQCTL='%s %s/tests/support/stack.sh ctl %s' timeout 100 %s/rabbit-policies/%s %s "
+	    "PATH='" RELMQ_BINARY_DIR
+	    "':$PATH RABBITMQCTL='%s %s/tests/support/stack.sh ctl %s' timeout 100 %s/rabbit-policies/%s %s "
 	    "2>&1",
 	    script_through != NULL ? script_through : "", RELMQ_SOURCE_DIR, dir, RELMQ_SOURCE_DIR, name, arguments);
 	cr_assert_geq(len, 0);

@@ -9,6 +9,7 @@ policies=$here/../../../rabbit-policies
 dir=$(mktemp -d)
 trap 'rm -rf -- "$dir"' EXIT
 export RABBITMQCTL="$here/../../support/fakes/fakectl.sh $dir"
+export PATH=${1:?the folder of relmq}:$PATH
 failed=0
 
 run() { output=$("$policies/$1" "${@:2}" 2>&1) && status=0 || status=$?; }
@@ -100,7 +101,8 @@ check "an old flag" 1 'broker: feature flag stream_queue: disabled'
 
 configure() { # HANDLER_TIMEOUT [ON_RETRY]
 	jq -n --arg timeout "$1" --arg on_retry "${2:-pass}" '{consumer: {prefetch: 4,
-		queues: [{queue: "q", $on_retry, handler_timeout: $timeout, handler: {kind: "http"}}]}}' >"$dir/config"
+		queues: [{queue: "q", $on_retry, handler_timeout: $timeout,
+			handler: {kind: "http", url: "http://127.0.0.1:1/"}}]}}' >"$dir/config"
 }
 
 applies_timeout() { # WHAT MILLISECONDS ARGUMENTS...
@@ -110,9 +112,31 @@ applies_timeout() { # WHAT MILLISECONDS ARGUMENTS...
 }
 
 begin 3.13.7 1
-jq -n '{dlx: {queues: [{queue: "other"}]}, consumer: {queues: [{queue: "own"}]}}' >"$dir/config"
+jq -n '{dlx: {queues: [{queue: "other"}]},
+	consumer: {queues: [{queue: "own", handler: {kind: "sql", statements: ["DO 0"]}}]}}' >"$dir/config"
 run verify.sh --config "$dir/config"
 check "a consumed queue, beside dlx.queues" 1 'own.parked: queue: missing' 'other.parked: queue: missing'
+run verify.sh --config <(cat "$dir/config")
+check "a pipe" 1 'own.parked: queue: missing'
+
+# A node without relmq has only the tools that the scripts need.
+relmq setup --print plan --config "$dir/config" >"$dir/plan"
+mkdir "$dir/bin"
+for tool in bash jq cat dirname basename mktemp rm wc grep head mv sed sort tr; do
+	ln -s "$(command -v "$tool")" "$dir/bin"
+done
+PATH=$dir/bin run verify.sh --config "$dir/config"
+check "without relmq" 2 'relmq setup --print plan'
+PATH=$dir/bin run verify.sh --config "$dir/plan"
+check "a plan" 1 'own.parked: queue: missing'
+
+printf '{"dlx": {"queues": [{"queue": "other"},]}} // as people type it' >"$dir/config"
+run verify.sh --config "$dir/config"
+check "a comment and a trailing comma" 1 'other.parked: queue: missing'
+printf '{"dlx": {"queus": []}}' >"$dir/config"
+run verify.sh --config "$dir/config"
+check "a mistyped key" 2 'queus'
+
 applies_timeout "no handler is known" null q
 configure 30s
 run verify.sh --config "$dir/config"

@@ -2,7 +2,7 @@
 
 import json
 
-from tests.rig import SOURCE, Case, run
+from tests.rig import SOURCE, Case
 
 SQL, HTTP = {"kind": "sql", "statements": ["DO 0"]}, {"kind": "http", "url": "http://127.0.0.1:1/"}
 SAGA = {"name": "s", "queue": "saga", "within": "1h", "steps": [{"name": "a", "command": "a", "undo": "b"}]}
@@ -45,7 +45,7 @@ class Defaults(Case):
             self.configure(publisher={"ordering": ordering})
             queues = self.shown()["consumer"]["queues"]
             self.assertEqual(sorted(each["queue"] for each in queues if each["on_retry"] == "hold_key"), expected)
-            ladders = json.loads(run("jq", "-f", SOURCE / "rabbit-policies/lib/config.jq", self.file).stdout)["ladders"]
+            ladders = json.loads(self.capture("relmq", "setup", "--print", "plan").stdout)["ladders"]
             self.assertEqual({each["queue"] for each in ladders if each["patient"]}, set(expected))
 
     def test_the_shown_values_load_again(self):

@@ -3,7 +3,7 @@
 import json
 import signal
 
-from tests.rig import ENV, SOURCE, manage, quick
+from tests.rig import ENV, manage, quick
 
 from .sagas import Sagas, step
 
@@ -213,5 +213,5 @@ class Coordinator(Sagas):
     def test_the_scripts_see_the_queue_once(self):
         listed = {"consumer": {"queues": [{"queue": "order.saga", "handler": {"kind": "saga"}}]}}
         for file in config(), config() | listed:
-            read = self.capture("jq", "-f", SOURCE / "rabbit-policies/lib/config.jq", input=json.dumps(file)).stdout
+            read = self.capture("relmq", "setup", "--print", "plan", config=file).stdout
             self.assertEqual([ladder["queue"] for ladder in json.loads(read)["ladders"]], ["order.saga"])

@@ -47,8 +47,11 @@ class Fresh(Case):
 
     def script(self, name, *arguments, ctl=None, status=0):
         """A script starts Erlang dozens of times."""
-        return self.capture(SOURCE / "rabbit-policies" / name, "--config", self.file, *arguments, status=status,
-                            env={"RABBITMQCTL": " ".join(ctl or stack_command("ctl"))}, timeout=10 * SOON_S).stdout
+        env = {"RABBITMQCTL": " ".join(ctl or stack_command("ctl")), "PATH": f"{self.programs}:{ENV['PATH']}"}
+        ended = self.capture(SOURCE / "rabbit-policies" / name, "--config", self.file, *arguments, status=status,
+                             env=env, timeout=10 * SOON_S)
+        self.stderr = ended.stderr
+        return ended.stdout
 
     def planned_rights(self):
         """The permissions that relmq names for the account of `relmq setup`."""

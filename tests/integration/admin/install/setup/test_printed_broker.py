@@ -3,7 +3,7 @@
 import json
 import urllib.parse
 
-from tests.rig import ENV, SOON_S, Case, manage, stack_command
+from tests.rig import ALL_RIGHTS, ENV, SOON_S, SOURCE, Case, manage, stack_command
 
 PASSWORD = ENV["RELMQ_AMQP_PASSWORD"]
 API = f"http://127.0.0.1:{ENV['RELMQ_MGMT_PORT']}"
@@ -13,6 +13,42 @@ HANDLER = {"kind": "sql", "statements": ["INSERT INTO effects VALUES (:payload.n
 def consumes(*queues, **keys):
     return {"consumer": {"queues": [{"queue": queue, "handler": HANDLER, "max_attempts": 1, **keys}
                                     for queue in queues]}}
+
+
+# Plays the rabbitmqctl of an empty broker, and notes the policies.
+FAKE_CTL = """case "$*" in
+*cluster_status*) cat cluster ;;
+*"$FAILS"*) exit 69 ;;
+set_policy*) printf '{"name": "%s", "priority": %s, "apply-to": "%s", "definition": %s}\\n' "$9" "$5" "$7" "${11}" ;;
+esac >&$([ "$1" = -q ] && echo 1 || echo 2)"""
+
+
+class OtherBrokers(Case):
+    servers = ()
+
+    def run_script(self, *versions, fails="none", status=0):
+        """The versions are those of the nodes; None: the node is down."""
+        nodes = {f"rabbit@n{i}": version for i, version in enumerate(versions)}
+        (self.folder / "cluster").write_text(json.dumps({"disk_nodes": list(nodes), "versions": {
+            name: {"rabbitmq_version": version} for name, version in nodes.items() if version}}))
+        (self.folder / "ctl").write_text(FAKE_CTL)
+        self.configure(rabbitmq={"user": "shop"}, **consumes("orders"))
+        (self.folder / "broker.sh").write_text(self.capture("relmq", "setup", "--print", "broker").stdout)
+        return self.capture("sh", "broker.sh", input="secret", env={"RABBITMQCTL": "bash ctl", "FAILS": fails},
+                            status=status).stderr
+
+    def test_the_policies_are_those_of_setup_for_the_oldest_node(self):
+        for oldest, others in (("3.10.8", []), ("3.12.14", []), ("3.13.7", ["4.0.5"] * 2), ("4.2.5", []),
+                               ("4.3.6", ["4.10.0"] * 2)):
+            found = [json.loads(line) for line in self.run_script(*others, oldest).splitlines()]
+            wanted = json.loads(self.capture("relmq", "setup", "--print", "definitions", "--rabbitmq", oldest,
+                                             "--nodes", str(len(others) + 1)).stdout)["policies"]
+            self.assertEqual(found, [{key: policy[key] for key in found[0]} for policy in wanted])
+
+    def test_what_is_not_known_is_refused(self):
+        self.assertIn("a node does not say its version", self.run_script("4.1.0", None, "4.1.0", status=2))
+        self.assertIn("needs RabbitMQ 3.10", self.run_script("3.9.1", status=2))
+        self.assertNotIn("{", self.run_script("4.1.0", fails="list_users", status=2))
 
 
 class PrintedBroker(Case):
@@ -71,7 +107,7 @@ class PrintedBroker(Case):
         gateway, outbox = self.service("gateway", {"publisher": {"exchanges": ["payments"], "keep_sent": True}})
         ledger, books = self.service("ledger", consumes("ledger", partitions=2, bindings=[{"exchange": "payments"}]),
                                      {"serve": {"actions": True}}, api=True)
-        self.env["RELMQ_SERVE_PASSWORD"] = "the password of the page"
+        self.env["RELMQ_SERVE_PASSWORD"] = self.page_password
         admin = self.as_program(ledger, "admin")
         self.hand_over(gateway)
         self.hand_over(ledger, "--each-program")
@@ -85,14 +121,29 @@ class PrintedBroker(Case):
         self.until(lambda: books.sql("SELECT n FROM effects"), "1")
         self.until(lambda: "is parked" in daemons[1].log())
         for program in "serve", "admin":
-            status = self.capture("relmq", "status", "--json", config=self.as_program(ledger, program), status=(0, 1, 3))
+            status = self.capture("relmq", "status", "--json", config=self.as_program(ledger, program),
+                                  status=(0, 1, 3))
             self.assertNotRegex(status.stdout, "ACCESS_REFUSED|HTTP 401|unguarded|policy-")
+        daemons.append(self.start("relmq", "serve", config=self.as_program(ledger, "serve") | {"serve": {"port": 0}}))
+        self.await_page(daemons[-1])
+        self.assertRegex(self.get("/metrics").text, r'(?m)^relmq_queue_parked_messages\{queue="ledger"\} 1$')
         books.sql("ALTER TABLE effects MODIFY n INT")
-        self.call("relmq", "parked", "replay", "--yes", config=admin)
+        self.call("relmq", "parked", "replay", "--yes", config=self.as_program(ledger, "serve"))  # as the page does
         self.until(lambda: books.sql("SELECT COUNT(*) FROM effects"), "2")
         for daemon in daemons:
             self.stop(daemon)
             self.assertNotIn("ACCESS_REFUSED", daemon.log())
+
+        # A retry tier of 0.7.0, and its policy.
+        manage("PUT", f"permissions/{self.vhost}/{manage('GET', 'whoami')['name']}", ALL_RIGHTS)
+        manage("PUT", f"queues/{self.vhost}/ledger.retry.5s",
+               {"durable": True, "arguments": {"x-queue-type": "quorum"}})
+        manage("PUT", f"policies/{self.vhost}/relmq.tier.ledger",
+               {"pattern": "^none$", "definition": {"max-length": 1}})
+        books.sql("UPDATE relmq_layout SET tiers = '5s', confirmed_at = NOW()")
+        said = self.call("relmq", "setup", config=admin)
+        self.assertIn("queue ledger.retry.5s: deleted", said)
+        self.assertIn(f"rabbitmqctl clear_policy -p {self.vhost} relmq.tier.ledger", said)
 
         stranger = ledger | {"rabbitmq": gateway["rabbitmq"]}
         self.assertIn("403", self.call("relmq", "parked", "list", config=stranger, status=1))
@@ -120,7 +171,8 @@ class PrintedBroker(Case):
         policy = manage("GET", path)
         policy["definition"] |= {"max-length": 500}
         manage("PUT", path, policy)
-        manage("PUT", f"users/{user}", {"password": PASSWORD, "tags": manage("GET", f"users/{user}")["tags"] + ["mine"]})
+        manage("PUT", f"users/{user}",
+               {"password": PASSWORD, "tags": manage("GET", f"users/{user}")["tags"] + ["mine"]})
 
         keys |= consumes("orders", partitions=2, bindings=[{"exchange": "orders"}])
         self.assertIn("`relmq setup --print broker", self.call("relmq", "setup", config=keys, status=1))
@@ -137,8 +189,10 @@ class PrintedBroker(Case):
         same_user = second | {"rabbitmq": first["rabbitmq"]}
         self.refused(f"belongs to the service {self.name}_first", same_user, run_with=["--narrow"])
         self.refused("would lose its permissions on ^orders$", first | consumes("invoices"))
-        self.refused("would also open the queue orders", second | consumes("invoices", bindings=[{"exchange": "orders"}]))
+        self.refused("would also open the queue orders",
+                     second | consumes("invoices", bindings=[{"exchange": "orders"}]))
         self.refused("could use the queue events", second | consumes("events"))
+        self.hand_over(first | consumes("orders", "events", bindings=[{"exchange": "events"}]))  # its own exchange
 
     def test_names_stay_text(self):
         queue = "a|b $(touch ran) `touch ran` 'c' \"d\" \\e, é"
@@ -155,8 +209,7 @@ class PrintedBroker(Case):
     def test_a_foreign_queue_keeps_its_own_settings(self):
         keys, _ = self.service("shop", consumes("classic", "plain", "limited", work_queue="foreign"), api=True)
         manage("PUT", f"vhosts/{self.vhost}")
-        owner = manage("GET", "whoami")["name"]
-        manage("PUT", f"permissions/{self.vhost}/{owner}", dict.fromkeys(("configure", "write", "read"), ".*"))
+        manage("PUT", f"permissions/{self.vhost}/{manage('GET', 'whoami')['name']}", ALL_RIGHTS)
         for name, arguments in (("classic", {}), ("plain", {"x-queue-type": "quorum"}),
                                 ("limited", {"x-queue-type": "quorum", "x-max-length": 5})):
             manage("PUT", f"queues/{self.vhost}/{name}", {"durable": True, "arguments": arguments})
@@ -179,3 +232,39 @@ class PrintedBroker(Case):
         path = f"permissions/{self.vhost}/{keys['rabbitmq']['user']}"
         manage("PUT", path, manage("GET", path) | {"write": r"^orders\.relmq-home"})
         self.until_logged(self.start("relmq-consumer", config=keys), "no message can be parked in the broker")
+
+    def provision(self, *arguments, keys=None, status=0):
+        if keys is not None:
+            (self.folder / "service.json").write_text(json.dumps(keys))
+            arguments += "--config", "service.json"
+        env = {"RABBITMQCTL": " ".join(stack_command("ctl")), "PATH": f"{self.programs}:{ENV['PATH']}"}
+        return self.call(SOURCE / "rabbit-policies/provision.sh", "--passwords", "passwords", *arguments, env=env,
+                         status=status, timeout=10 * SOON_S)
+
+    def test_provision_leaves_the_first_service_alone(self):
+        first, _ = self.service("first", consumes("orders", "a.b"))
+        second, _ = self.service("second", consumes("invoices"))
+
+        # As 0.7.0 made them, and before any queue exists.
+        manage("PUT", f"vhosts/{self.vhost}")
+        work, home = r"^(orders|a\.b)", r"|^(orders|a\.b)\.relmq-home"
+        manage("PUT", f"users/{self.vhost}-consumer", {"password": PASSWORD, "tags": ""})
+        manage("PUT", f"permissions/{self.vhost}/{self.vhost}-consumer",
+               {"configure": work + r"(\.retry\.[0-9]+[a-z]+|\.parked)?$" + home, "write": r"^amq\.default$" + home,
+                "read": work + "$" + home})
+
+        before = self.state()
+        self.assertIn("would lose its permissions on a.b, orders:",
+                      self.provision("--vhost", self.vhost, "invoices", status=2))
+        self.assertEqual(self.state(), before)
+        self.assertFalse((self.folder / "passwords").exists())
+
+        said = self.provision(keys=second)
+        self.assertIn(f"rights of {self.name}_second-consumer: set", said)
+        self.assertNotIn(f"{self.vhost}-consumer", said)
+        self.assertIn("would lose", self.provision(keys=second | consumes("other"), status=2))
+        self.assertIn("-dlx: would run", self.provision("--narrow", "--dry-run", keys=second | consumes("other")))
+        self.assertIn("serves another virtual host",
+                      self.provision("--vhost", self.name + "-staging", keys=second, status=2))
+
+        self.assertIn(f"rights of {self.vhost}-consumer: set", self.provision(keys=first))
