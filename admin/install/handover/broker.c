@@ -94,7 +94,7 @@ static void add_exchanges(script *out, const relmq__settings *s)
 	}
 }
 
-/* JSON has no line end in a value, so no name can end the here-document. */
+/* JSON escapes a line end in a value, so no name can end the here-document. */
 static void add_keys(script *out, const relmq__policy *p)
 {
 	const char *key;

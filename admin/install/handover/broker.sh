@@ -122,7 +122,11 @@ set_account() { # NAME TAG CONFIGURE WRITE READ
 	if row "$users" "$1" >/dev/null; then
 		printf 'Account "%s" exists, and keeps its password.\n' "$1"
 	elif [ -t 0 ]; then
+		trap 'stty echo' EXIT # rabbitmqctl would show what is typed
+		trap 'exit 130' INT
+		stty -echo
 		ctl add_user "$1"
+		stty echo
 	else
 		eval "printf '%s\n' \"\$password_$count\"" | ctl add_user "$1"
 	fi

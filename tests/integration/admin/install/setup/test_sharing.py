@@ -1,8 +1,6 @@
 """`consumers` and `partitions` as the tools see them: setup, declare, parking, trace, status, page and metrics."""
 
 import json
-import re
-import shlex
 
 from tests.rig import ALL_RIGHTS, ENV, forget_homes, manage, quick
 
@@ -125,8 +123,7 @@ class Declared(Shared):
         released = f"^{self.queue}(.parked)?$"
         manage("PUT", f"permissions/{self.vhost}/{user}", ALL_RIGHTS | {"configure": released})
         self.refused(f"{self.queue}.p0: 403 ACCESS_REFUSED")
-        rights = shlex.split(re.search("rabbitmqctl .*", self.stderr)[0])[5:]
-        manage("PUT", f"permissions/{self.vhost}/{user}", dict(zip(ALL_RIGHTS, rights)))
+        manage("PUT", f"permissions/{self.vhost}/{user}", self.planned_rights())
         self.assertIn("verified", self.setup())
 
     def test_all_consumers_work(self):
