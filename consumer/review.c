@@ -67,6 +67,8 @@ static void review_once_per(const review *r)
 {
 	relmq__error err = {};
 	relmq__once_per once_per;
+	if (relmq__faults_touch(&r->notes->faults, "consumer.queues[%zu].once_per", r->index))
+		return;
 
 	if (relmq__once_per_parse(&once_per, r->queue, &err) != RELMQ_OK)
 		remark(r, "once_per", "", err.text);

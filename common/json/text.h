@@ -48,8 +48,8 @@ void relmq__json_keep_digits(const char *text, size_t n, relmq__buf *out, bool *
  *  line and column of `e` now say that, and quote nothing of the text. */
 bool relmq__json_explain(const char *text, size_t len, json_error_t *e);
 /** For a configuration, and never for a payload: replaces each character of a comment, and each comma behind the last
- *  entry of a list or object, by a blank. Lines and columns stay. A comment is as in C, or runs from # to the end of the
- *  line. One that does not end stays, for the parser to refuse. */
+ *  entry of a list or object, by a blank. Lines and columns stay. A comment is as in C, or runs from # to the end of
+ *  the line. One that does not end stays, for the parser to refuse. */
 void relmq__json_blank_comments(relmq__buf *text);
 /** Like relmq__json_explain(), for a text that has passed relmq__json_blank_comments(). */
 bool relmq__json_explain_blanked(const char *text, size_t len, json_error_t *e);

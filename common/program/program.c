@@ -516,7 +516,8 @@ static int choose_default_config(call *c)
 static void tell_refusal(call *c, const relmq__settings *s, const relmq__error *err)
 {
 	const relmq__faults *f = &c->from.notes.faults;
-	if (c->mode == CHECK_CONFIG && program->review != NULL)
+	bool is_checked = c->mode == CHECK_CONFIG || (c->args.command != NULL && c->args.command->checks_config);
+	if (is_checked && program->review != NULL)
 		program->review(s, &c->from.notes);
 
 	relmq_log_set(relmq__log_stderr, RELMQ_LOG_WARN, NULL);

@@ -15,8 +15,6 @@
 #include "settings/faults.h"
 #include "settings/key.h"
 
-enum { RELMQ__CONFIG_PATH_SIZE = 192 };
-
 /* What loading a program's configuration finds besides the values. Zero at first; see relmq__config_notes_free(). */
 typedef struct relmq__config_notes {
 	struct json_t *file;  /* the parsed file; NULL: none, or no JSON */
@@ -42,9 +40,9 @@ typedef struct relmq__config_notes {
 /** Reads a text that messages call `name`. After a failure `out` needs no freeing. */
 [[nodiscard]] relmq_code relmq__config_read_text(
     const relmq__config_key *table, const char *name, const char *text, void *out, relmq__error *err);
-/** Replaces the value of one key below `root`, in the struct `base` of its table, by the text of the key's variable. With `text`
- *  NULL, the key gets its default. Relative paths start at the working directory. Errors go to notes->faults;
- *  once those are final, the struct is only fit to be freed. */
+/** Replaces the value of one key below `root`, in the struct `base` of its table, by the text of the key's variable.
+ *  With `text` NULL, the key gets its default. Relative paths start at the working directory. Errors go to
+ *  notes->faults; once those are final, the struct is only fit to be freed. */
 void relmq__config_set(const relmq__config_key *root, const relmq__config_key *key, const char *path, const char *text,
     void *base, relmq__config_notes *notes);
 void relmq__config_remark(relmq__config_notes *notes, relmq_log_level level, const char *fmt, ...)
@@ -81,9 +79,6 @@ void relmq__config_allowed(const relmq__config_key *key, relmq__buf *out);
 
 /** True for the texts that are shown in place of a secret. */
 bool relmq__config_is_placeholder(const char *text);
-/** Returns RELMQ_ECONFIG with "FILE: text", shortened to fit the error record. */
-relmq_code relmq__config_refuse(relmq__error *err, const char *file, const char *fmt, ...)
-    __attribute__((format(printf, 3, 4)));
 /** Append a whole text file, at most `max` bytes, without its UTF-8 byte order mark. RELMQ_ECONFIG with
  *  "FILE: cannot read: why", or for UTF-16 and UTF-32. */
 [[nodiscard]] relmq_code relmq__config_file_text(const char *file, size_t max, relmq__buf *out, relmq__error *err);

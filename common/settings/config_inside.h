@@ -6,7 +6,7 @@
 
 #include "base/buf.h"
 #include "base/error.h"
-#include "settings/config.h"
+#include "settings/key.h"
 
 enum { RELMQ__CONFIG_SHOWN_SIZE = 64 };
 
@@ -22,7 +22,7 @@ typedef struct relmq__config_meant {                                  /* the key
 
 /** Parses a text, which messages call `file`, as a JSON object. First replaces the text's comments and trailing commas
  *  by blanks, which keeps all lines and columns. The caller must json_decref() the root. */
-relmq_code relmq__config_json(const char *file, relmq__buf *text, json_t **root, relmq__error *err);
+relmq_code relmq__config_json(const char *file, relmq__buf *written, json_t **root, relmq__error *err);
 /** Describes a value briefly: `"x"`, `17`, `an object`, `a list of 3`. Does not show a URL. */
 void relmq__config_describe(const json_t *value, char out[RELMQ__CONFIG_SHOWN_SIZE]);
 /** What to do about a refused value that is nearly right; or NULL. */

@@ -275,33 +275,7 @@ void relmq__config_notes_free(relmq__config_notes *notes)
 	relmq__faults_free(&notes->faults);
 }
 
-/* --- the error record --------------------------------------------------------------- */
-
-/* Text quoted from a file must not end the line or change the direction of text. */
-static void make_line(char *text)
-{
-	size_t len = strlen(text);
-	for (size_t i = 0, width; i < len; i += width) {
-		width = relmq__utf8_width(text + i, len - i);
-		bool plain = relmq__utf8_plain(text + i, width);
-		width = width > 0 ? width : 1;
-		if (!plain)
-			memset(text + i, '?', width);
-	}
-}
-
-relmq_code relmq__config_refuse(relmq__error *err, const char *file, const char *fmt, ...)
-{
-	char text[RELMQ__ERROR_TEXT_SIZE];
-	va_list args;
-	va_start(args, fmt);
-	(void) relmq__fit_vtext(text, sizeof(text), fmt, args);
-	va_end(args);
-
-	(void) relmq__fit_text(text, sizeof(text), "%s: %s", file, text);
-	make_line(text);
-	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL, "%s", text);
-}
+/* --- texts in values ---------------------------------------------------------------- */
 
 bool relmq__config_trim(char *text)
 {

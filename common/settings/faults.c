@@ -8,7 +8,8 @@
 
 #include "base/array.h"
 #include "base/fit.h"
-#include "settings/config.h"
+#include "base/utf8.h"
+#include "settings/key.h"
 
 /* --- keys in doubt ------------------------------------------------------------------ */
 
@@ -63,6 +64,32 @@ bool relmq__faults_touch(const relmq__faults *f, const char *fmt, ...)
 }
 
 /* --- errors ------------------------------------------------------------------------- */
+
+/* Text quoted from a file must not end the line or change the direction of text. */
+static void make_line(char *text)
+{
+	size_t len = strlen(text);
+	for (size_t i = 0, width; i < len; i += width) {
+		width = relmq__utf8_width(text + i, len - i);
+		bool plain = relmq__utf8_plain(text + i, width);
+		width = width > 0 ? width : 1;
+		if (!plain)
+			memset(text + i, '?', width);
+	}
+}
+
+relmq_code relmq__config_refuse(relmq__error *err, const char *file, const char *fmt, ...)
+{
+	char text[RELMQ__ERROR_TEXT_SIZE];
+	va_list args;
+	va_start(args, fmt);
+	(void) relmq__fit_vtext(text, sizeof(text), fmt, args);
+	va_end(args);
+
+	(void) relmq__fit_text(text, sizeof(text), "%s: %s", file, text);
+	make_line(text);
+	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL, "%s", text);
+}
 
 void relmq__faults_add(relmq__faults *f, const char *path, const relmq__error *err)
 {

@@ -19,6 +19,10 @@ typedef struct relmq__faults { /* zero at first, but for `file` */
 	relmq__buf doubted; /* paths of keys, each with a blank behind it */
 } relmq__faults;
 
+/** Returns RELMQ_ECONFIG with "FILE: text", shortened to fit the error record. */
+relmq_code relmq__config_refuse(relmq__error *err, const char *file, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+
 /** Adds an error unless the same text is there, and puts the key at `path` (NULL: none) in doubt. Any code but
  *  RELMQ_ECONFIG counts as lack of memory. */
 void relmq__faults_add(relmq__faults *f, const char *path, const relmq__error *err);

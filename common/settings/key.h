@@ -50,7 +50,7 @@ typedef struct relmq__config_key {
 	const char *deploy;
 } relmq__config_key;
 
-enum { RELMQ__VARIABLE_SIZE = 80, RELMQ__CONFIG_DECIMAL_SIZE = 32 };
+enum { RELMQ__CONFIG_PATH_SIZE = 192, RELMQ__VARIABLE_SIZE = 80, RELMQ__CONFIG_DECIMAL_SIZE = 32 };
 
 /** Does the key's value stand in the file without quotes or brackets? */
 static inline bool relmq__config_is_bare(const relmq__config_key *k)

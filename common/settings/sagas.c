@@ -117,17 +117,18 @@ static fault queue_fault(const relmq__settings *s, const relmq__consumer_queue *
 	return (fault){ 0 };
 }
 
-static void check_saga(const relmq__settings *s, size_t i, relmq__faults *all)
+static void check_saga(const relmq__settings *s, size_t i, relmq__faults *f)
 {
 	const relmq__saga_settings *saga = &s->sagas[i];
-	fault f = saga_fault(s, saga);
-	if (f.key != NULL)
-		relmq__faults_refuse(all, "sagas[%zu].%s: \"%s\" %s", i, f.key, f.value, f.why);
+	fault wrong = saga_fault(s, saga);
+	if (wrong.key != NULL)
+		relmq__faults_refuse(f, "sagas[%zu].%s: \"%s\" %s", i, wrong.key, wrong.value, wrong.why);
 
 	for (size_t j = 0; j < saga->step_count; j++) {
-		f = step_fault(s, saga, &saga->steps[j]);
-		if (f.key != NULL && !relmq__faults_touch(all, "sagas[%zu].steps[%zu]", i, j))
-			relmq__faults_refuse(all, "sagas[%zu].steps[%zu].%s: \"%s\" %s", i, j, f.key, f.value, f.why);
+		wrong = step_fault(s, saga, &saga->steps[j]);
+		if (wrong.key != NULL && !relmq__faults_touch(f, "sagas[%zu].steps[%zu]", i, j))
+			relmq__faults_refuse(
+			    f, "sagas[%zu].steps[%zu].%s: \"%s\" %s", i, j, wrong.key, wrong.value, wrong.why);
 	}
 }
 
@@ -153,33 +154,34 @@ static relmq_code add_queue(relmq__consumer_settings *c, const char *queue, cons
 }
 
 /* Every rule here looks queues up by their names, and asks for their roles. */
-static bool are_roles_in_doubt(const relmq__faults *all)
+static bool are_roles_in_doubt(const relmq__faults *f)
 {
 	return relmq__faults_touch(
-	    all, "sagas[].queue consumer.queues[].queue consumer.queues[].undoes consumer.queues[].handler.kind");
+	    f, "sagas[].queue consumer.queues[].queue consumer.queues[].undoes consumer.queues[].handler.kind");
 }
 
-void relmq__settings_complete_sagas(relmq__settings *s, relmq__faults *all)
+void relmq__settings_complete_sagas(relmq__settings *s, relmq__faults *f)
 {
-	if (are_roles_in_doubt(all))
+	if (are_roles_in_doubt(f))
 		return;
 
 	for (size_t i = 0; i < s->consumer.queue_count; i++) {
-		fault f = queue_fault(s, &s->consumer.queues[i]);
-		if (f.key != NULL)
-			relmq__faults_refuse(all, "consumer.queues[%zu].%s: \"%s\" %s", i, f.key, f.value, f.why);
+		fault wrong = queue_fault(s, &s->consumer.queues[i]);
+		if (wrong.key != NULL)
+			relmq__faults_refuse(
+			    f, "consumer.queues[%zu].%s: \"%s\" %s", i, wrong.key, wrong.value, wrong.why);
 	}
 
-	for (size_t i = 0; i < s->saga_count && !are_roles_in_doubt(all); i++) {
+	for (size_t i = 0; i < s->saga_count && !are_roles_in_doubt(f); i++) {
 		relmq__error err = {};
-		check_saga(s, i, all);
+		check_saga(s, i, f);
 		if (relmq__settings_consumed(s, s->sagas[i].queue) != NULL)
 			continue;
-		if (add_queue(&s->consumer, s->sagas[i].queue, all->file, &err) != RELMQ_OK)
-			all->lacks_memory = true; /* a saga's queue has the range of a consumer's */
+		if (add_queue(&s->consumer, s->sagas[i].queue, f->file, &err) != RELMQ_OK)
+			f->lacks_memory = true; /* a saga's queue has the range of a consumer's */
 	}
 
 	if (s->consumer.queue_count > RELMQ__QUEUES_MAX)
 		relmq__faults_refuse(
-		    all, "sagas: with consumer.queues these are over %d queues; use two files", RELMQ__QUEUES_MAX);
+		    f, "sagas: with consumer.queues these are over %d queues; use two files", RELMQ__QUEUES_MAX);
 }

@@ -73,6 +73,7 @@ class AsTyped(Case):
                 queues({"handler": {"kind": "sql", "statements": [1]}}),
                 queues({"handler": {"kind": "sql", "when": {}}}),
                 queues({"tiers": ["1d"], "max_attempts": 0}, inbox_retention="15d"),
+                queues({"oncePer": "payload.id", "compare": ["payload.sum"]}),
                 queues({}, inbox_retention="1d", parking_age="1"),
                 queues({"tiers": ["1s"]}, {"queue": "q0", "tiers": ["2s"]}),
                 queues({"tiers": ["1s"]}) | {"dlx": {"queues": [{"queue": "q0", "tiers": "1s"}]}},

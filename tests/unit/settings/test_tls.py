@@ -66,4 +66,6 @@ class TlsRule(Case):
                   "serve": {"password_file": "/no/such"}, "alerts": {"command": ["/no/such"], "url_file": "/no/such"}}
         self.assertIn("cannot read", self.refusal(**config))
         self.assertIn("CREATE TABLE", self.call("relmq", "setup", "--print", "sql", "--from-nothing", config=config))
-        self.assertIn('"queues"', self.call("relmq", "setup", "--print", "definitions", "--rabbitmq", "4.1", config=config))
+        definitions = "--print", "definitions", "--rabbitmq", "4.1"
+        self.assertIn('"queues"', self.call("relmq", "setup", *definitions, config=config))
+        self.assertIn("GRANT", self.call("relmq", "setup", "--print", "grants", config=config))

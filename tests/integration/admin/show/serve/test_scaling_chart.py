@@ -93,7 +93,8 @@ class Chart(unittest.TestCase):
             values = {"config": {"publisher": {"shutdown_timeout": timeout}}}
             self.assertIn(f"terminationGracePeriodSeconds: {seconds + 15}\n", helm(values).stdout)
         for timeout in "30", "5x":
-            self.assertIn("no duration", helm({"config": {"publisher": {"shutdown_timeout": timeout}}}, status=1).stderr)
+            values = {"config": {"publisher": {"shutdown_timeout": timeout}}}
+            self.assertIn("no duration", helm(values, status=1).stderr)
 
     def test_mistakes_are_named(self):
         for mistake, text in (({"serve": {"replicas": 0}}, "serve.replicas"), ({"config": {}}, "needs consumers"),
