@@ -539,7 +539,10 @@ static relmq_code take_tls(parts *p, relmq__tls_settings *t)
 
 	if (!would.enabled)
 		return RELMQ_OK;
-	if (!relmq__tls_check(&would, why))
+
+	/* With a report, the caller goes on to load the settings, which reads the files if the command needs them. */
+	bool passes = p->report != NULL ? relmq__tls_check_keys(&would, why) : relmq__tls_check(&would, why);
+	if (!passes)
 		return relmq__uri_refuse(p, "query", why);
 
 	t->enabled = true;
