@@ -213,9 +213,9 @@ bool relmq__db_refuses_password(const relmq__error *err)
 bool relmq__db_refuses_login(const relmq__error *err)
 {
 	enum { MYSQL_LOCKED = 3118, MYSQL_LOCKED_BY_FAILURES = 3955, MARIADB_BLOCKED = 4150, MARIADB_LOCKED = 4151 };
-	static const int numbers[] = { ER_DBACCESS_DENIED_ERROR, ER_HOST_NOT_PRIVILEGED, ER_MUST_CHANGE_PASSWORD,
-		ER_MUST_CHANGE_PASSWORD_LOGIN, MYSQL_LOCKED, MYSQL_LOCKED_BY_FAILURES, MARIADB_BLOCKED,
-		MARIADB_LOCKED };
+	static const int numbers[] = { ER_DBACCESS_DENIED_ERROR, ER_BAD_DB_ERROR, ER_HOST_NOT_PRIVILEGED,
+		ER_MUST_CHANGE_PASSWORD, ER_MUST_CHANGE_PASSWORD_LOGIN, MYSQL_LOCKED, MYSQL_LOCKED_BY_FAILURES,
+		MARIADB_BLOCKED, MARIADB_LOCKED };
 
 	for (size_t i = 0; err->code == RELMQ_EDB && i < sizeof(numbers) / sizeof(numbers[0]); i++)
 		if (err->native == numbers[i])

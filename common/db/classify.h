@@ -56,7 +56,7 @@ bool relmq__db_met_lock(const relmq__error *err);
 bool relmq__db_too_many_sessions(const relmq__error *err);
 /** The server has refused a login's password, or knows no such account. */
 bool relmq__db_refuses_password(const relmq__error *err);
-/** The server has refused a login, for its password or because the account may not come in. */
+/** The server has refused a login, for its password, its account or its database. */
 bool relmq__db_refuses_login(const relmq__error *err);
 /** True for the classes that mean an outage. An outage is not a message's fault, so no attempt is charged. */
 bool relmq__db_is_outage(relmq__db_class c);

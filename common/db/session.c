@@ -397,14 +397,21 @@ static bool lacks_greeting(MYSQL *mysql)
 	return has_misread && mysql->server_capabilities == 0;
 }
 
-static relmq_code fail_without_greeting(relmq__db *db, const char *doing, relmq__error *err)
+static relmq_code fail_login(relmq__db *db, const char *doing, relmq__error *err)
 {
+	const char *remedy = NULL;
+	if (lacks_greeting(db->mysql))
+		remedy =
+		    "the server does not greet as MySQL: check that the database runs, and that this is its classic "
+		    "port (usually 3306), not that of the X protocol (33060) or of another server";
+	else if (is_refused(db->mysql))
+		remedy = "check the account's name and password";
+	else if (mysql_errno(db->mysql) == ER_BAD_DB_ERROR)
+		remedy = "check the database's name";
+
 	relmq_code code = fail_last(db, doing, err);
-	if (err != NULL)
-		(void) relmq__fit_text(err->text, sizeof(err->text),
-		    "%s; the server does not greet as MySQL: check that the database runs, and that this is its classic "
-		    "port (usually 3306), not that of the X protocol (33060) or of another server",
-		    err->text);
+	if (remedy != NULL && err != NULL)
+		(void) relmq__fit_text(err->text, sizeof(err->text), "%s; %s", err->text, remedy);
 	return code;
 }
 
@@ -447,10 +454,8 @@ static relmq_code log_in(relmq__db *db, const relmq__login *login, const relmq__
 		return fail_as(db, CR_AUTH_PLUGIN_CANNOT_LOAD, "HY000", doing,
 		    "the server asks for the password in cleartext: set mysql.tls.enabled to true, or use a socket",
 		    err);
-	if (!connected && lacks_greeting(db->mysql))
-		return fail_without_greeting(db, doing, err);
 	if (!connected)
-		return fail_last(db, doing, err);
+		return fail_login(db, doing, err);
 
 	db->is_mariadb = strstr(mysql_get_server_info(db->mysql), "MariaDB") != NULL;
 	return RELMQ_OK;

@@ -15,8 +15,6 @@ relmq_code relmq__settings_complete_monitoring(relmq__settings *s, const char *f
 		*page = '\0';
 
 	const char *wrong = api[0] != '\0' ? relmq__uri_web_wrong(api) : NULL;
-	if (strchr(api, '?') != NULL)
-		wrong = "has a ?: write only the address of the management page, such as http://HOST:15672";
 	if (strchr(api, '@') != NULL)
 		wrong = "has an @: leave out user and password, because relmq logs in as rabbitmq.user";
 	if (wrong != NULL)

@@ -67,8 +67,10 @@ void relmq__find_database_down(relmq__evaluation *e)
 }
 
 /* A new process knows only the file's present password, so it cannot tell a rotation from a mistake. */
-static void say_refused(relmq__evaluation *e, const relmq__seen_login *login, const char *why)
+static void say_refused(relmq__evaluation *e, const relmq__seen_login *login, const relmq__known *server)
 {
+	const char *why = server->why;
+
 	if (login->blames_file)
 		relmq__evaluation_yes(e, 0,
 		    "the password's file, written %s ago, is newer than the server's password, or wrong; give the account "
@@ -77,11 +79,13 @@ static void say_refused(relmq__evaluation *e, const relmq__seen_login *login, co
 		    relmq__age_of(login->file_age_s).text, why);
 	else if (login->is_refused)
 		relmq__evaluation_yes(e, 0, RELMQ__OWN, why);
+	else
+		(void) relmq__evaluation_knows(e, server);
 }
 
 void relmq__find_database_login_refused(relmq__evaluation *e)
 {
-	say_refused(e, &e->snapshot->database_login, e->snapshot->tables.why);
+	say_refused(e, &e->snapshot->database_login, &e->snapshot->database);
 }
 
 void relmq__find_database_read_only(relmq__evaluation *e)
@@ -129,5 +133,5 @@ void relmq__find_broker_down(relmq__evaluation *e)
 
 void relmq__find_broker_login_refused(relmq__evaluation *e)
 {
-	say_refused(e, &e->snapshot->broker_login, e->snapshot->broker.why);
+	say_refused(e, &e->snapshot->broker_login, &e->snapshot->broker);
 }

@@ -104,10 +104,9 @@ RULE(database_down, "")
 
 RULE(database_login_refused, "")
 {
-	rule_is_always_known();
-	GIVEN(MISSING(s->tables));
-	NO_IF(0);
-	GIVEN(s->database_login.is_refused = true);
+	NO_IF(MISSING(s->tables));
+	NOT_KNOWN_IF(UNREADABLE, MISSING(s->database));
+	GIVEN(MISSING(s->database), s->database_login.is_refused = true);
 	YES(UNREADABLE, .command = "relmq --show-config", .flow = STANDS_STILL);
 	YES_IF((s->database_login.blames_file = true, s->database_login.file_age_s = 5),
 	    "written 5s ago, is newer than the server's password");
@@ -133,10 +132,9 @@ RULE(broker_down, "")
 
 RULE(broker_login_refused, "")
 {
-	rule_is_always_known();
-	GIVEN(broker_down());
-	NO_IF(0);
-	GIVEN(s->broker_login.is_refused = true);
+	NO_IF(without_broker());
+	NOT_KNOWN_IF(BROKER_IS_DOWN, broker_down());
+	GIVEN(broker_down(), s->broker_login.is_refused = true);
 	YES(BROKER_IS_DOWN, .command = "relmq --show-config", .flow = STANDS_STILL);
 	YES_IF((s->broker_login.blames_file = true), "is newer than the server's password");
 }

@@ -98,6 +98,13 @@ class FirstErrors(Case):
         self.assertIn("does not greet as MySQL", said)
         self.assertNotIn("greet", self.refusal(mysql={"port": self.dead_port}))
 
+    def test_a_missing_database_or_virtual_host_is_not_down(self):
+        config = {"mysql": {"database": f"{self.name}_missing"}, "rabbitmq": {"vhost": "missing"}}
+        status = json.loads(self.capture("relmq", "status", "--json", "--problems", config=config, status=1).stdout)
+        said = {problem["name"]: problem["sentence"] for problem in status["problems"]}
+        self.assertEqual(list(said), ["database-login-refused", "broker-login-refused"])
+        self.assertIn("check the database's name", said["database-login-refused"])
+
     def test_the_management_api(self):
         api = f"http://127.0.0.1:{ENV['RELMQ_MGMT_PORT']}"
         causes = self.behind_nginx(api) | {
