@@ -196,8 +196,8 @@ static relmq_code fail_by_other_server(
 	const char *cause = relmq__http_diagnose_answer(m->easy, body->len > 0 ? body->data : "", text);
 
 	if (cause == NULL && has_slash(r))
-		cause =
-		    "the answer is that of a proxy or another server; check the URL's path, and since a name has a /, " KEEP_SLASHES;
+		cause = "the answer is that of a proxy or another server; check the URL's path, "
+		        "and since a name has a /, " KEEP_SLASHES;
 	if (cause == NULL)
 		cause = "the answer is that of a proxy or another server; " RIGHT_URL;
 	return relmq__fail(err, RELMQ_EBROKER, 0, "rabbitmq.management_url answers HTTP %ld: %s", status, cause);

@@ -199,8 +199,10 @@ static relmq_code parse_hosts(parts *p, const char *s, size_t n)
 		return parse_host(p, s, n);
 
 	p->hosts = calloc(HOSTS_MAX, sizeof(*p->hosts));
-	relmq_code rc = p->hosts != NULL ? RELMQ_OK : relmq__fail_nomem(p->err);
+	if (p->hosts == NULL)
+		return relmq__fail_nomem(p->err);
 
+	relmq_code rc = RELMQ_OK;
 	for (size_t at = 0, len; rc == RELMQ_OK && at <= n; at += len + 1) {
 		at += strspn(s + at, " ");
 		len = strcspn(s + at, ",/?#");

@@ -110,7 +110,8 @@ static void explain_refusal(relmq__service_answer *a, long code, const char *bod
 
 	if (code == 401 || code == 404)
 		(void) snprintf(a->why, sizeof(a->why),
-		    "answers HTTP %ld: its url is not that of relmq serve; write the address of the page itself, and let a proxy remove its path prefix",
+		    "answers HTTP %ld: its url is not that of relmq serve; write the address of the page itself, "
+		    "and let a proxy remove its path prefix",
 		    code);
 	else
 		(void) relmq__fit_text(a->why, sizeof(a->why), "answers HTTP %ld%s%s", code, line > 0 ? ": " : "",

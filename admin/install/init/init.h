@@ -39,8 +39,8 @@ int relmq__admin_init(const relmq__settings *none, const relmq__args *a);
 
 /** servers.c: logs in, and sets `doorbell` and `has_local_time`. Returns an exit status. */
 int relmq__init_ask_servers(relmq__init *in);
-/** tls.c: call after a login has worked. If the URL is silent and the database is beyond loopback, turns verified TLS on
- *  in the settings, if the system's authorities vouch for each server. */
+/** tls.c: call after a login has worked. If the URL is silent and the database is beyond loopback, turns verified TLS
+ *  on in the settings, if the system's authorities vouch for each server. */
 void relmq__init_find_tls(relmq__init *in);
 /** tls.c: whether one of the broker's servers is beyond loopback. */
 bool relmq__init_broker_is_far(const relmq__init *in);

@@ -208,8 +208,8 @@ static const struct {
 	{ NULL, "relmq_log_level=debug", "did you mean RELMQ_LOG_LEVEL?" },
 	{ NULL, "RELMQ_CONFG=x", "did you mean RELMQ_CONFIG?" },
 	{ NULL, DB "jdbc:mysql://h?a=s3cret&password=x&s3cret=1", "no use for: a, a parameter after password" },
-	{ "{\"mysql\":{\"user\":\"a\"}}", "RELMQ_MYSQL_USER=b", "D RELMQ_MYSQL_USER: not used, because " },
-	{ "{\"mysql\":{\"port\":1}}", "RELMQ_MYSQL_HOST=b", "I RELMQ_MYSQL_HOST: not used, because " },
+	{ "{\"mysql\":{\"user\":\"a\"}}", "RELMQ_MYSQL_USER=b", "W RELMQ_MYSQL_USER: not used, because " },
+	{ "{\"mysql\":{\"port\":1}}", "RELMQ_MYSQL_HOST=b", "W RELMQ_MYSQL_HOST: not used, because " },
 	{ "{\"mysql\":{\"host\":\"${DB_HOST}\"}}", "",
 	    "mysql.host: relmq does not replace ${...}; remove the key, and "
 	    "set the variable RELMQ_MYSQL_HOST\n" },
