@@ -6,7 +6,7 @@
 #include "settings/hosts.h"
 #include "settings/settings.h"
 
-relmq_code relmq__settings_complete_monitoring(relmq__settings *s, const char *file, relmq__error *err)
+void relmq__settings_complete_monitoring(relmq__settings *s, relmq__faults *f)
 {
 	enum { AUDITED_MS = 600000 };
 	relmq__alerts_settings *a = &s->alerts;
@@ -18,31 +18,32 @@ relmq_code relmq__settings_complete_monitoring(relmq__settings *s, const char *f
 	if (strchr(api, '@') != NULL)
 		wrong = "has an @: leave out user and password, because relmq logs in as rabbitmq.user";
 	if (wrong != NULL)
-		return relmq__config_refuse(err, file, "rabbitmq.management_url: %s", wrong);
+		relmq__faults_refuse(f, "rabbitmq.management_url: %s", wrong);
 
 	if (s->audit && s->publisher.sent_retention_ms > 0 && s->publisher.sent_retention_ms < AUDITED_MS)
-		return relmq__config_refuse(
-		    err, file, "publisher.sent_retention: the audit needs the sent rows for at least 10m");
+		relmq__faults_refuse(f, "publisher.sent_retention: the audit needs the sent rows for at least 10m");
 	if (a->command_count > 0 && a->command[0][0] == '\0')
-		return relmq__config_refuse(err, file, "alerts.command: the first word must name a program");
+		relmq__faults_refuse(f, "alerts.command: the first word must name a program");
 
-	relmq_code rc = relmq__settings_check_host(s->serve.host, s->serve.port, "serve", file, err);
-	if (rc == RELMQ_OK)
-		rc = relmq__settings_check_host(s->probes.host, s->probes.port, "probes", file, err);
-	if (rc == RELMQ_OK && a->command_count > 0)
-		rc = relmq__config_place_command(a->command, &a->directory, file, err);
-	return rc;
+	relmq__error err = {};
+	relmq__faults_take(f, relmq__settings_check_host(s->serve.host, s->serve.port, "serve", f->file, &err), &err);
+	relmq__faults_take(
+	    f, relmq__settings_check_host(s->probes.host, s->probes.port, "probes", f->file, &err), &err);
+	if (a->command_count > 0)
+		relmq__faults_take(f, relmq__config_place_command(a->command, &a->directory, f->file, &err), &err);
 }
 
-relmq_code relmq__settings_complete_services(relmq__settings *s, const char *file, relmq__error *err)
+void relmq__settings_complete_services(relmq__settings *s, relmq__faults *f)
 {
 	for (size_t i = 0; i < s->service_count; i++) {
 		char *url = s->services[i].url;
 		const char *wrong = strpbrk(url, "@?#") != NULL
 		    ? "has an @, ? or #: write only the address of the page, and put the secret into secret_file"
 		    : relmq__uri_web_wrong(url);
-		if (wrong != NULL)
-			return relmq__config_refuse(err, file, "services[%zu].url: %s", i, wrong);
+		if (wrong != NULL) {
+			relmq__faults_refuse(f, "services[%zu].url: %s", i, wrong);
+			continue;
+		}
 
 		for (size_t len = strlen(url); url[len - 1] == '/';)
 			url[--len] = '\0';
@@ -50,8 +51,7 @@ relmq_code relmq__settings_complete_services(relmq__settings *s, const char *fil
 		for (size_t j = 0; j < i; j++)
 			if (strcmp(s->services[i].name, s->services[j].name) == 0 ||
 			    strcmp(url, s->services[j].url) == 0)
-				return relmq__config_refuse(
-				    err, file, "services[%zu]: has the name or the url of services[%zu]", i, j);
+				relmq__faults_refuse(
+				    f, "services[%zu]: has the name or the url of services[%zu]", i, j);
 	}
-	return RELMQ_OK;
 }

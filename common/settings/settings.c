@@ -39,13 +39,6 @@ void relmq__settings_free(relmq__settings *s)
 
 /* --- loading and showing ------------------------------------------------------------ */
 
-static void complete_monitoring(relmq__settings *s, relmq__faults *f)
-{
-	relmq__error err = {};
-	relmq__faults_take(f, relmq__settings_complete_monitoring(s, f->file, &err), &err);
-	relmq__faults_take(f, relmq__settings_complete_services(s, f->file, &err), &err);
-}
-
 /* A step that lacked memory leaves the settings incomplete, so no later step may read them. */
 void relmq__settings_complete_keys(relmq__settings *s, relmq__faults *f)
 {
@@ -63,7 +56,8 @@ void relmq__settings_complete_keys(relmq__settings *s, relmq__faults *f)
 
 	relmq__settings_share(s, f);
 	relmq__settings_check_retention(s, f);
-	complete_monitoring(s, f);
+	relmq__settings_complete_monitoring(s, f);
+	relmq__settings_complete_services(s, f);
 	relmq__settings_complete_checks(s, f);
 }
 

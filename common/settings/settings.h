@@ -89,11 +89,10 @@ void relmq__settings_check_retention(const relmq__settings *s, relmq__faults *f)
 
 /* --- monitoring.c ----------------------------------------------------------------------------- */
 
-/** Completes and checks rabbitmq.management_url, `audit`, `alerts`, `serve` and `probes`. RELMQ_ECONFIG begins with
- *  `file`. */
-[[nodiscard]] relmq_code relmq__settings_complete_monitoring(relmq__settings *s, const char *file, relmq__error *err);
+/** Completes and checks rabbitmq.management_url, `audit`, `alerts`, `serve` and `probes`. */
+void relmq__settings_complete_monitoring(relmq__settings *s, relmq__faults *f);
 /** The same for `services`. */
-[[nodiscard]] relmq_code relmq__settings_complete_services(relmq__settings *s, const char *file, relmq__error *err);
+void relmq__settings_complete_services(relmq__settings *s, relmq__faults *f);
 
 /* --- defaults.c ------------------------------------------------------------------------------ */
 

@@ -278,9 +278,7 @@ static char *without_newline(const variable *v, const char *text)
 	bool whole = strcmp(v->path, "mysql.password") == 0 || strcmp(v->path, "rabbitmq.password") == 0;
 	while (!whole && len > 0 && strchr("\r\n", text[len - 1]) != NULL)
 		len--;
-	bool quoted = v->key == NULL && len > 1 && strchr("\"'", text[0]) != NULL && text[len - 1] == text[0];
-	return quoted ? strndup(text + 1, len - 2)
-	              : strndup(text, len); /* an env file of Docker keeps a URL's quotes */
+	return strndup(text, len);
 }
 
 static void remark_reference(loader *l, const variable *v, const char *text)
@@ -340,10 +338,8 @@ static relmq_code apply_url(loader *l, const variable *url, const char *text)
 	relmq__buf_free(&report.keys);
 	relmq__buf_free(&report.unused);
 
-	const char *form = relmq__config_unreplaced(text);
 	if (rc == RELMQ_ECONFIG)
-		return relmq__config_refuse(l->err, url->name, "%s%s%s", inner.text,
-		    form != NULL ? "; relmq does not replace " : "", form != NULL ? form : "");
+		return relmq__config_refuse(l->err, url->name, "%s", inner.text);
 	return rc == RELMQ_OK ? rc : relmq__fail_nomem(l->err);
 }
 

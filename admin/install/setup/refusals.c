@@ -46,8 +46,6 @@ bool relmq__setup_fail_amqp(const relmq__setup *setup, bool logged_in, const rel
 		relmq__buf_adds(&remedy, "; the queue still exists: try again when its node runs");
 	if (relmq__conn_at_limit(err))
 		relmq__buf_adds(&remedy, "; for the limits, see rabbitmqctl list_vhost_limits and list_user_limits");
-	if (!logged_in && err->native == AMQP_NOT_ALLOWED) /* also the code for a missing virtual host */
-		relmq__buf_adds(&remedy, "; the virtual host is missing, or closed to the account");
 	if (err->native == (logged_in ? AMQP_ACCESS_REFUSED : AMQP_NOT_ALLOWED))
 		add_script(setup, &remedy);
 
@@ -61,10 +59,6 @@ bool relmq__setup_fail_api(relmq__setup *setup, const relmq__error *err)
 	relmq__error ignored;
 	json_t *me = NULL;
 
-	if (err->code == RELMQ_EBROKER && (err->native == 0 || err->native == RELMQ__HTTP_NOT_FOUND))
-		relmq__buf_adds(&remedy,
-		    "; it must be the address of the broker's management page, such as http://HOST:15672, "
-		    "which needs the plugin rabbitmq_management");
 	if (err->native != RELMQ__HTTP_UNAUTHORIZED || setup->api.about_oauth)
 		return fail(err, &remedy);
 

@@ -26,7 +26,7 @@ class Audited(Shop):
     def setUp(self):
         super().setUp()
         self.configure(audit=True, publisher={"keep_sent": False})
-        self.assertIn("index due: now has the destination", self.relmq("setup"))
+        self.assertRegex(self.relmq("setup"), "index due: .* the audit")
 
     def queues(self, *entries):
         self.configure(consumer={"queues": [{"handler": HANDLER} | entry for entry in entries]}, dlx={"queues": []})

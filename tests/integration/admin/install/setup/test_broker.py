@@ -100,7 +100,7 @@ class Broker(Fresh):
 
     def test_a_missing_virtual_host_is_to_be_added(self):
         self.config["rabbitmq"]["vhost"] = self.queue
-        self.refused("the virtual host is missing", "`relmq setup --print broker")
+        self.refused("rabbitmq.vhost must exist", "`relmq setup --print broker")
 
     def test_without_the_api_it_names_the_script(self):
         del self.config["rabbitmq"]["management_url"]

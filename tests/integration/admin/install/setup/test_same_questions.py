@@ -124,10 +124,10 @@ class LaterChanges(Configured):
 
 
 class FaultyFiles(Configured):
-    def refusal_of_both(self):
+    def refusal_of_both(self, others=(["--dry-run"], ["--print", "sql"])):
         self.relmq("--check-config", status=2)
         refusal = self.stderr
-        for words in [], ["--dry-run"], ["--print", "sql"]:
+        for words in [], *others:
             self.assertEqual(self.setup(*words, status=2), "")
             self.assertEqual(self.stderr, refusal)
         self.assertEqual((self.sql("SHOW TABLES"), self.listed("queues")), ("", {}))
@@ -143,7 +143,7 @@ class FaultyFiles(Configured):
 
     def test_a_public_page_without_a_password(self):
         self.configure(serve={"host": "0.0.0.0"})
-        self.refusal_of_both()
+        self.refusal_of_both([["--dry-run"]])  # a print needs no password
 
     def test_a_faulty_check(self):
         self.configure(checks=[{"name": "c", "expected": {"sql": "SELECT 1"}, "found": {"sql": "DELETE FROM t"}}])
