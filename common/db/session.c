@@ -33,7 +33,7 @@ static void make_one_line(char *text)
 			*text = ' ';
 }
 
-static bool lacks_right(unsigned number)
+bool relmq__db_lacks_right(unsigned number)
 {
 	return number == ER_TABLEACCESS_DENIED_ERROR || number == ER_COLUMNACCESS_DENIED_ERROR ||
 	    number == ER_PROCACCESS_DENIED_ERROR;
@@ -47,7 +47,7 @@ static relmq_code fail_as(
 		db->class = RELMQ__DB_PERMANENT; /* on MariaDB this number means "no such trigger" */
 	if (db->class == RELMQ__DB_FAIL_OVER)
 		relmq__hosts_leave(&db->hosts);
-	if (lacks_right(number) && db->denied_ms == 0)
+	if (relmq__db_lacks_right(number) && db->denied_ms == 0)
 		db->denied_ms = relmq__now_ms();
 	relmq__db_count_refusal(number);
 
@@ -521,6 +521,7 @@ relmq_code relmq__db_open(relmq__db *db, const relmq__mysql_settings *s, unsigne
 static relmq_code try_each(relmq__db *db, const relmq__mysql_settings *s, unsigned lock_wait_s, bool to_write,
     bool *read_only, relmq__error *err)
 {
+	relmq__error refusal = {};
 	size_t left = s->host_count > 0 ? s->host_count : 1;
 	relmq_code code = open_next(db, s, lock_wait_s, to_write, err);
 	while (code != RELMQ_OK) {
@@ -530,8 +531,13 @@ static relmq_code try_each(relmq__db *db, const relmq__mysql_settings *s, unsign
 			break;
 
 		LOG_WARN("database", "%s; trying the next server", err->text);
+		if (relmq__db_refuses_login(err))
+			refusal = *err;
 		code = open_next(db, s, lock_wait_s, to_write, err);
 	}
+
+	if (code == RELMQ_EDB && refusal.code != RELMQ_OK && !*read_only) /* it says more than a server that is down */
+		*err = refusal;
 	return code;
 }
 

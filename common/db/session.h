@@ -230,6 +230,8 @@ relmq_code relmq__db_fail_read_only(relmq__db *db, const char *doing, relmq__err
 
 /** Whether the error means that a table or a column is missing, or that the account has no right to it. */
 bool relmq__db_is_refusal(unsigned number);
+/** Does this error mean that the account lacks a right on a table, a column or a routine? */
+bool relmq__db_lacks_right(unsigned number);
 /** How many statements of this process have failed with such an error. For any thread. */
 uint64_t relmq__db_refusals(void);
 void relmq__db_count_refusal(unsigned number);

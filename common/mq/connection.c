@@ -442,17 +442,21 @@ relmq_code relmq__conn_try_new_files(const relmq__conn *c, relmq__error *err)
 relmq_code relmq__conn_open_any(
     relmq__conn *c, const relmq__rabbitmq_settings *settings, const char *name, relmq__error *err)
 {
-	relmq__error last;
+	relmq__error last, refusal = {};
 	relmq_code code = relmq__conn_open(c, settings, name, &last);
 
 	for (size_t left = settings->host_count; code != RELMQ_OK && left > 1; left--) {
 		LOG_WARN("rabbitmq", "%s; trying the next broker", last.text);
+		if (last.native == AMQP_ACCESS_REFUSED || last.native == AMQP_NOT_ALLOWED)
+			refusal = last;
 		code = relmq__conn_open(c, settings, name, &last);
 	}
 
+	if (code != RELMQ_OK && refusal.code != RELMQ_OK) /* it says more than a node that is down */
+		last = refusal;
 	if (code != RELMQ_OK && err != NULL)
 		*err = last;
-	return code;
+	return code == RELMQ_OK ? RELMQ_OK : last.code;
 }
 
 relmq_code relmq__conn_open_idle(

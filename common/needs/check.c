@@ -90,8 +90,7 @@ static relmq_code check(relmq__needer program, relmq__db *db, const relmq__setti
 			    "database %s has the table %s of an earlier release: run `relmq setup`",
 			    db->settings->database, need.table);
 
-		bool is_denied = refusal == ER_TABLEACCESS_DENIED_ERROR || refusal == ER_COLUMNACCESS_DENIED_ERROR;
-		if (is_denied && denied_tables++ == 0)
+		if (relmq__db_lacks_right(refusal) && denied_tables++ == 0)
 			first_denied = need;
 	}
 

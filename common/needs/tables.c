@@ -33,7 +33,7 @@
 	X(relmq_process, "server")           \
 	X(relmq_loss, "setting")             \
 	X(relmq_retired, "retired_at")       \
-	X(relmq_adoption, "id")              \
+	X(relmq_adoption, "reused_up_to")    \
 	X(relmq_audit, "queue")              \
 	X(relmq_exchange, "exchange")        \
 	X(relmq_problem, "id")               \
@@ -67,6 +67,7 @@ static const struct row {
 	{ RELMQ__FOR_RELAY, RELMQ__ALWAYS, SELECT,
 	    ON(relmq_schema) | ON(relmq_layout) | ON(relmq_binding) | ON(relmq_binding_guard) | ON(relmq_consumer) |
 	        ON(relmq_consumer_sum) },
+	{ RELMQ__FOR_RELAY, RELMQ__ALWAYS, SELECT | UPDATE, ON(relmq_adoption) }, /* no file shows an adoption */
 	{ RELMQ__FOR_RELAY, RELMQ__WITHOUT_BROKER, SELECT | INSERT | UPDATE, ON(message_deferred) },
 
 	{ RELMQ__FOR_CONSUMER, RELMQ__ALWAYS, DML,
@@ -74,7 +75,8 @@ static const struct row {
 	        ON(relmq_lease) | ON(relmq_consumer) | ON(relmq_consumer_sum) | ON(relmq_process) | ON(relmq_loss) },
 	{ RELMQ__FOR_CONSUMER, RELMQ__ALWAYS, SELECT,
 	    VERSIONS | ON(outbox_lease) | ON(relmq_binding) | ON(relmq_binding_guard) | ON(relmq_broker) |
-	        ON(relmq_retired) },
+	        ON(relmq_retired) | ON(message_parked) | ON(relmq_watch) },
+	{ RELMQ__FOR_CONSUMER, RELMQ__ALWAYS, SELECT | DELETE, ON(message_action) }, /* purges it if no serve runs */
 	/* No file shows that its handlers never send: another service's saga may ask any queue for an answer. */
 	{ RELMQ__FOR_CONSUMER, RELMQ__ALWAYS, INSERT, ON(message_outbox) },
 	{ RELMQ__FOR_CONSUMER, RELMQ__WITH_BINDINGS, DML, ON(relmq_binding) | ON(relmq_binding_guard) },

@@ -61,10 +61,3 @@ void relmq__outbox_delete_timeouts(relmq__buf *sql, const relmq__buf *msg_ids)
 	relmq__list_join(sql, "DELETE o FROM", msg_ids, "id VARCHAR(510)",
 	    " STRAIGHT_JOIN message_outbox o FORCE INDEX (msg_id) ON o.msg_id = UNHEX(j.id)");
 }
-
-relmq_code relmq__outbox_check_rights(relmq__db *db, relmq__error *err)
-{
-	relmq_code code = relmq__db_runf(db, NULL, err,
-	    "INSERT INTO message_outbox (routing_key) SELECT routing_key FROM message_outbox WHERE FALSE");
-	return code == RELMQ_OK ? relmq__db_runf(db, NULL, err, "DELETE FROM message_outbox WHERE FALSE") : code;
-}

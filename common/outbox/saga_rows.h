@@ -28,7 +28,5 @@ void relmq__outbox_add_command(relmq__buf *sql, const relmq__command_row *row);
 void relmq__outbox_add_answer(relmq__buf *sql, const relmq__answer_row *row);
 /** Appends a DELETE of the rows with these `msg_ids`, a list of db/list.h. It fails without the index msg_id. */
 void relmq__outbox_delete_timeouts(relmq__buf *sql, const relmq__buf *msg_ids);
-/** Fails unless the account may insert and delete rows. Changes nothing. */
-[[nodiscard]] relmq_code relmq__outbox_check_rights(relmq__db *db, relmq__error *err);
 
 #endif

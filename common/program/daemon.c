@@ -96,6 +96,7 @@ int relmq__daemon_start(const char *file, const relmq__settings *s, bool may_lis
 	reload.file = file;
 	reload.in_force = s;
 	reload.unused = program->unused;
+	reload.review = program->review;
 
 	relmq_log_set(log_line, (relmq_log_level) s->log.level, NULL);
 	relmq__settings_tell_empty_secrets(s);

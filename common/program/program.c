@@ -379,17 +379,12 @@ static const char *config_to_name(const call *c)
 }
 
 /* Prints the errors among the remarks. True: there is none. */
-static bool tell_errors(const relmq__buf *remarks)
+static bool tell_errors(const relmq__config_notes *notes)
 {
-	bool passes = true;
-
-	for (size_t at = 0; at < remarks->len; at += strlen(remarks->data + at + 1) + 2) {
-		if ((relmq_log_level) remarks->data[at] != RELMQ_LOG_ERROR)
-			continue;
-		(void) relmq__program_fail("%s", remarks->data + at + 1);
-		passes = false;
-	}
-	return passes;
+	const char *first = relmq__config_next_error(notes, NULL);
+	for (const char *error = first; error != NULL; error = relmq__config_next_error(notes, error))
+		(void) relmq__program_fail("%s", error);
+	return first == NULL;
 }
 
 /* Makes the checks of --check-config before a command. */
@@ -401,7 +396,7 @@ static bool passes_checks(call *c, const relmq__settings *s)
 
 	if (program->review != NULL)
 		program->review(s, &c->from.notes);
-	bool passes = tell_errors(remarks);
+	bool passes = tell_errors(&c->from.notes);
 	remarks->len = from_loading; /* the command prints its own warnings about the handlers */
 
 	if (!passes || program->check == NULL || secrets_need(c) != RELMQ__SECRETS_NEEDED)
@@ -517,7 +512,7 @@ static void tell_refusal(call *c, const relmq__settings *s, const relmq__error *
 {
 	const relmq__faults *f = &c->from.notes.faults;
 	bool is_checked = c->mode == CHECK_CONFIG || (c->args.command != NULL && c->args.command->checks_config);
-	if (is_checked && program->review != NULL)
+	if ((is_checked || (c->mode == RUN && asks_for_daemon(c))) && program->review != NULL)
 		program->review(s, &c->from.notes);
 
 	relmq_log_set(relmq__log_stderr, RELMQ_LOG_WARN, NULL);
@@ -531,6 +526,19 @@ static void tell_refusal(call *c, const relmq__settings *s, const relmq__error *
 		(void) relmq__program_fail("%s", err->text);
 	else if (f->count > 1) /* a service manager shows only one line */
 		relmq__daemon_note_error(err->text);
+}
+
+/* A consumer stops at the first error of its handlers, and has reported that one. */
+static void tell_further_errors(call *c, const relmq__settings *s)
+{
+	relmq__config_notes *notes = &c->from.notes;
+	relmq__buf_reset(&notes->remarks);
+	notes->only_doubts = false;
+	program->review(s, notes);
+
+	const char *first = relmq__config_next_error(notes, NULL);
+	if (first != NULL && relmq__config_next_error(notes, first) != NULL)
+		(void) tell_errors(notes);
 }
 
 static int with_settings(call *c)
@@ -565,6 +573,9 @@ static int with_settings(call *c)
 		status = show_config(c, &s);
 	else
 		status = run(c, &s);
+
+	if (status == RELMQ__EXIT_USAGE && c->from.notes.only_doubts)
+		tell_further_errors(c, &s);
 
 	relmq__settings_free(&s);
 	return status;

@@ -172,6 +172,26 @@ static void tell_refusal(
 		relmq__log_write(RELMQ_LOG_ERROR, r->subject, "SIGHUP: error %zu: %s", i + 1, f->errors[i].text);
 }
 
+/* Otherwise the log would advise a restart that the consumer refuses. */
+static bool has_faulty_handlers(
+    const relmq__reload *r, const relmq__settings *fresh, relmq__config_notes *notes, char remark[RELMQ__STATUS_SIZE])
+{
+	if (r->review == NULL || !is_used(r, "consumer"))
+		return false;
+
+	relmq__buf_reset(&notes->remarks);
+	r->review(fresh, notes);
+	const char *error = relmq__config_next_error(notes, NULL);
+	if (error == NULL)
+		return false;
+
+	(void) relmq__fit_text(remark, RELMQ__STATUS_SIZE, "the old configuration stays in force: %s", error);
+	relmq__log_write(RELMQ_LOG_ERROR, r->subject, "SIGHUP: %s", remark);
+	for (size_t n = 2; (error = relmq__config_next_error(notes, error)) != NULL; n++)
+		relmq__log_write(RELMQ_LOG_ERROR, r->subject, "SIGHUP: error %zu: %s", n, error);
+	return true;
+}
+
 static void *answer_signals(void *arg)
 {
 	relmq__reload *r = arg;
@@ -185,7 +205,7 @@ static void *answer_signals(void *arg)
 		relmq__service_reloading();
 		if (read_again(r->file, &fresh, &from, &err) != RELMQ_OK)
 			tell_refusal(r, &err, &from.notes.faults, remark);
-		else if (!r->stopping)
+		else if (!r->stopping && !has_faulty_handlers(r, &fresh, &from.notes, remark))
 			apply(r, &fresh, remark);
 		relmq__variables_free(&from);
 

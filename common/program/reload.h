@@ -11,11 +11,14 @@
 
 #include "settings/settings.h"
 
+struct relmq__config_notes;
+
 typedef struct relmq__reload { /* must be static: see relmq__reload_end() */
 	const char *subject;   /* of log lines */
 	const char *file;      /* NULL: none */
 	const relmq__settings *in_force;
 	const char *const *unused; /* sections that the daemon does not read; NULL ends them */
+	void (*review)(const relmq__settings *s, struct relmq__config_notes *notes); /* that of the program, or NULL */
 	pthread_t thread;
 	atomic_bool stopping;
 } relmq__reload;

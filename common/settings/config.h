@@ -52,6 +52,8 @@ void relmq__config_remark(relmq__config_notes *notes, relmq_log_level level, con
 void relmq__config_remark_at(relmq__config_notes *notes, relmq_log_level level, const char *path, const char *text);
 /** The line of the key at `path`, or of its nearest parent. 0: the file has one line, or lacks even the section. */
 int relmq__config_line(const relmq__config_notes *notes, const char *path);
+/** The text of the remark at the level error that follows `after`; for NULL the first. NULL: there is none. */
+const char *relmq__config_next_error(const relmq__config_notes *notes, const char *after);
 void relmq__config_notes_free(relmq__config_notes *notes);
 /** Returns the absolute folder in which `file` was named, where relative paths start. The caller frees the result.
  *  NULL: out of memory, or the folder is gone. */

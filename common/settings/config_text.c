@@ -266,6 +266,17 @@ void relmq__config_remark_at(relmq__config_notes *notes, relmq_log_level level, 
 		relmq__config_remark(notes, level, "%s", text);
 }
 
+const char *relmq__config_next_error(const relmq__config_notes *notes, const char *after)
+{
+	const relmq__buf *all = &notes->remarks;
+	size_t at = after != NULL ? (size_t) (after - all->data) + strlen(after) + 1 : 0;
+
+	for (; at < all->len; at += strlen(all->data + at + 1) + 2)
+		if ((relmq_log_level) all->data[at] == RELMQ_LOG_ERROR)
+			return all->data + at + 1;
+	return NULL;
+}
+
 void relmq__config_notes_free(relmq__config_notes *notes)
 {
 	relmq__buf_free(&notes->text);

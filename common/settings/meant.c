@@ -31,12 +31,14 @@ static const struct other_name {
 	{ "batch_size", "batch_max", NULL },
 	{ "rate_limit throttle", "rate", "It counts calls per second" },
 	{ "queue_name", "queue", NULL },
+	{ "exchange exchange_name", "publisher.exchanges", "It lists the exchanges that the outbox's rows use" },
 	{ "binding_key binding_keys routing_keys", "bindings.routing_key", NULL },
 	{ "username login uid", "user", NULL },
 	{ "password passwd pass pwd", "password_file", "It names a file with the password" },
 	{ "hostname server address", "host", NULL },
 	{ "addresses servers", "hosts", NULL },
 	{ "db dbname database_name schema", "database", NULL },
+	{ "name", "mysql.database", NULL },
 	{ "database db mariadb datasource", "mysql", NULL },
 	{ "amqp rabbit", "rabbitmq", NULL },
 	{ "url uri dsn connection_string database_url broker_url", "mysql.host rabbitmq.host",
@@ -189,7 +191,7 @@ void relmq__config_find_meant(const relmq__config_key *root, const relmq__config
 	for (const relmq__config_key *k = table; k->key != NULL; k++)
 		relmq__nearest_offer(&near, k->key);
 
-	if (s.rank < BELOW && near.best != NULL) {
+	if (s.rank < BELOW && m->note == NULL && near.best != NULL) {
 		*m = (relmq__config_meant){ .count = 1, .is_inside = true, .is_typing_error = true };
 		(void) snprintf(m->paths[0], sizeof(m->paths[0]), "%s", near.best);
 		return;

@@ -442,6 +442,21 @@ static const char *skip_opening(const char *text)
 	return *text == '"' || *text == '\'' ? text + 1 : text;
 }
 
+/* A blank and a # begin a comment, except in a password: one before the @, or one in a parameter, where they need no
+ * encoding. */
+static bool has_comment(const char *uri)
+{
+	const char *login_end = memchr(uri, '@', strcspn(uri, "?"));
+
+	for (const char *at = login_end != NULL ? login_end : uri; (at = strpbrk(at, " \t")) != NULL; at++) {
+		const char *parameter = memrchr(uri, '&', (size_t) (at - uri));
+		const char *password = strcasestr(parameter != NULL ? parameter : uri, "password=");
+		if (at[1] == '#' && (password == NULL || password > at))
+			return true;
+	}
+	return false;
+}
+
 /* An env file of Docker keeps the quotes around a value, the line end of Windows, and a comment after the value. */
 static relmq_code parse(parts *p, const char *text)
 {
@@ -449,8 +464,7 @@ static relmq_code parse(parts *p, const char *text)
 	while (end > begin && strchr(" \t\r\n", end[-1]) != NULL)
 		end--;
 
-	const char *comment = strstr(find_hosts(begin, false), " #");
-	if (comment != NULL && strcasestr(begin, "password=") == NULL) /* a parameter's # need not be encoded */
+	if (has_comment(begin))
 		return relmq__uri_refuse(p, "end", "has a comment; put that on a line of its own");
 
 	bool is_quoted = begin > text && strchr("\"'", begin[-1]) != NULL;
@@ -463,8 +477,8 @@ static relmq_code parse(parts *p, const char *text)
 	relmq__buf_wipe(&uri);
 
 	/* The advice to encode a character would only turn a variable's name into a password. */
-	const char *form = rc == RELMQ_ECONFIG ? relmq__config_unreplaced(text) : NULL;
-	if (form != NULL)
+	const char *form = relmq__config_unreplaced(text);
+	if (form != NULL && (rc == RELMQ_ECONFIG || strcmp(form, "${...}") == 0))
 		return relmq__fail(
 		    p->err, RELMQ_ECONFIG, RELMQ_F_FATAL, "%s address: " RELMQ__URI_UNREPLACED, p->scheme, form);
 	return rc;

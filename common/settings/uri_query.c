@@ -179,8 +179,8 @@ static const char *why_not_obeyed(const char *name, const char *value, size_t n)
 	return NULL;
 }
 
-/* Whether the value of an ignored parameter has swallowed one that matters, as in "?charset=utf8?ssl=true". */
-static bool hides_parameter(relmq__uri_parts *p, const char *value, size_t n)
+/* Whether a value has swallowed a parameter that matters, as in "?charset=utf8?ssl=true"; with `any`, whichever. */
+static bool hides_parameter(relmq__uri_parts *p, const char *value, size_t n, bool any)
 {
 	for (size_t at = 0; at < n; at++) {
 		if (value[at] != '?' && value[at] != ';')
@@ -193,7 +193,7 @@ static bool hides_parameter(relmq__uri_parts *p, const char *value, size_t n)
 			continue;
 
 		simplify(next, len, name);
-		if (text_part(p, name) != NULL || strstr(MECHANISM, name) != NULL)
+		if (any || text_part(p, name) != NULL || strstr(MECHANISM, name) != NULL)
 			return true;
 		if (why_not_obeyed(name, next + len, strcspn(next + len, "?;&")) != NULL)
 			return true;
@@ -204,6 +204,22 @@ static bool hides_parameter(relmq__uri_parts *p, const char *value, size_t n)
 void relmq__uri_note_unused(relmq__uri_parts *p, const char *what)
 {
 	relmq__buf_addf(&p->report->unused, "%s%s", p->report->unused.len > 0 ? ", " : "", what);
+}
+
+/* As in JDBC, `user` replaces the user before the @, and the last `password` holds. */
+static relmq_code parse_text(relmq__uri_parts *p, const char *shown, const char *s, size_t n, char **part)
+{
+	char *former = NULL;
+	if (part != &p->user && part != &p->query_password) {
+		former = *part;
+		*part = NULL;
+	}
+
+	relmq_code rc = relmq__uri_decode(p, shown, s, n, true, part);
+	if (rc == RELMQ_OK && former != NULL && strcmp(former, *part) != 0)
+		rc = relmq__uri_refuse(p, shown, "is given twice, differently; remove one");
+	free(former);
+	return rc;
 }
 
 /* A parameter after `password` may be the rest of the password, behind an & that was not encoded. So errors do not show
@@ -223,8 +239,14 @@ static relmq_code parse_parameter(relmq__uri_parts *p, const char *s, size_t n)
 
 	char **part = text_part(p, name);
 	p->user_in_query |= part == &p->user || part == &p->query_login;
+
+	/* A name is shown in logs and alerts, so it must not swallow "password=". A password may look like anything. */
+	bool is_name = part != NULL && part != &p->query_password;
+	if (hides_parameter(p, equals + 1, n - len - 1, is_name))
+		return relmq__uri_refuse(p, shown,
+		    "has another parameter in its value; write & between parameters, and ; as %3B in a value");
 	if (part != NULL)
-		return relmq__uri_decode(p, shown, equals + 1, n - len - 1, true, part);
+		return parse_text(p, shown, equals + 1, n - len - 1, part);
 
 	if (strstr(TLS_NAMES, name) != NULL && name[1] != ' ')
 		return parse_tls_option(p, name, shown, equals + 1, n - len - 1);
@@ -234,8 +256,6 @@ static relmq_code parse_parameter(relmq__uri_parts *p, const char *s, size_t n)
 	const char *why = why_not_obeyed(name, equals + 1, n - len - 1);
 	if (why != NULL)
 		return relmq__uri_refuse(p, shown, why);
-	if (hides_parameter(p, equals + 1, n - len - 1))
-		return relmq__uri_refuse(p, shown, "has another parameter in its value; write & between parameters");
 
 	if (p->report == NULL)
 		return relmq__uri_refuse(p, "query", "may have only parameters for the server, the login and TLS");

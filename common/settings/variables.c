@@ -413,8 +413,8 @@ static void remark_yielded(loader *l)
 
 		bool matters = !are_for_others && !is_in_force(l->s, v, text);
 		relmq__config_remark(&l->from->notes, matters ? RELMQ_LOG_WARN : RELMQ_LOG_DEBUG,
-		    "%s: not used, because %s sets %s, which comes first; remove one of the two", v->name,
-		    origin(l->from, winner), winner->path);
+		    "%s: not used, because %s sets %s, which comes first; remove the variable, or write its value there",
+		    v->name, origin(l->from, winner), winner->path);
 		explicit_bzero(text, strlen(text));
 		free(text);
 	}

@@ -361,7 +361,7 @@ int64_t relmq__worker_purge_due_ms(const relmq__worker_purge *p)
 }
 
 /* message_action has payloads. If `relmq serve` has run within a week, the purge is left to it, because its file may
- * have a longer retention than this one. An account without these rights leaves the rows too. */
+ * have a longer retention than this one. */
 static relmq_code purge_actions(relmq__worker_purge *p, relmq__db *db, relmq__error *err)
 {
 	int64_t retention_ms = p->env->settings->serve.action_retention_ms, is_watched = 0;

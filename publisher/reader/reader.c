@@ -246,8 +246,8 @@ relmq_code relmq__reader_look(relmq__reader *r, relmq__db *db, relmq__error *err
 {
 	int64_t any = 0;
 	relmq_code code = relmq__db_number(db, 0, &any, err, "SELECT 1 FROM relmq_adoption LIMIT 1");
-	if (code != RELMQ_OK) /* relmq_adoption, or the right to read it, may be missing */
-		return relmq__db_is_outage(db->class) ? code : RELMQ_OK;
+	if (code != RELMQ_OK)
+		return code;
 	if (!atomic_exchange(&r->needed, any != 0) && any != 0)
 		relmq__queue_wake(r->wake);
 	return RELMQ_OK;

@@ -79,15 +79,16 @@ take_value() { # NAME VALUE
 	fi
 }
 
-# The value of an option such as "90m" in milliseconds; null if the option was not given.
+# The value of an option such as "90m", "1h30m" or "1.5 h" in milliseconds; null if the option was not given.
 duration_option() { # NAME
-	local -A units=([ms]=1 [s]=1000 [m]=60000 [h]=3600000 [d]=86400000)
 	local ms=null
 	if [[ -v option[$1] ]]; then
-		[[ ${option[$1]} =~ ^([1-9][0-9]{0,9})(ms|s|m|h|d)$ ]] ||
-			die "--$1 ${option[$1]}: give a duration, such as 90m or 2h"
-		ms=$((BASH_REMATCH[1] * ${units[${BASH_REMATCH[2]}]}))
-		((ms <= 24 * 86400000)) || die "--$1 ${option[$1]}: give 24d at most"
+		ms=$(jq -n --arg text "${option[$1]}" '"([0-9]+(?:[.][0-9]+)?) *(ms|s|m|h|d|w) *" as $part
+			| {ms: 1, s: 1e3, m: 6e4, h: 36e5, d: 864e5, w: 6048e5} as $units
+			| [$text | select(test("\\A(?:\($part))+\\z")) | scan($part) | (.[0] | tonumber) * $units[.[1]]]
+			| add // 0 | round')
+		[[ $ms != 0 ]] || die "--$1 ${option[$1]}: give a duration, such as 90m or 1h30m"
+		[[ $ms =~ ^[0-9]{1,10}$ ]] && ((ms <= 24 * 86400000)) || die "--$1 ${option[$1]}: give 24d at most"
 	fi
 	printf '%s' "$ms"
 }
@@ -104,7 +105,7 @@ plan_of() { # FILE
 	local why
 	"$relmq" setup --print plan --config "$1" 2>/dev/null && return
 	why=$("$relmq" setup --print plan --config "$1" 2>&1 >/dev/null) || true
-	die "${why%%$'\n'*}"
+	die "$why"
 }
 
 # The plan for --config, which names a configuration or a plan.

@@ -73,9 +73,9 @@ static void say_refused(relmq__evaluation *e, const relmq__seen_login *login, co
 
 	if (login->blames_file)
 		relmq__evaluation_yes(e, 0,
-		    "the password's file, written %s ago, is newer than the server's password, or wrong; give the account "
-		    "that password, or put the former one back; a program that was running keeps the former one until it "
-		    "ends (" RELMQ__OWN ")",
+		    "the password's file, written %s ago, is newer than the server's password, or out of date; if you have "
+		    "renewed the file, give the account that password, and otherwise correct the file; a program that was "
+		    "running keeps the former password (" RELMQ__OWN ")",
 		    relmq__age_of(login->file_age_s).text, why);
 	else if (login->is_refused)
 		relmq__evaluation_yes(e, 0, RELMQ__OWN, why);

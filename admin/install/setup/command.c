@@ -138,6 +138,17 @@ static int set_up_tables(const relmq__settings *s, bool changes)
 	return relmq__tables_close(&db, "setup", &s->mysql, code, &err);
 }
 
+/* To an account without rights on relmq's tables, any database looks new. */
+static bool can_ask(relmq__db *db, const relmq__settings *s, relmq__error *err)
+{
+	if (relmq__db_open_any(db, &s->mysql, PREVIEW_LOCK_WAIT_S, false, err) != RELMQ_OK)
+		return false;
+
+	int64_t unused;
+	relmq_code code = relmq__db_number(db, 0, &unused, err, "SELECT version FROM relmq_schema LIMIT 0");
+	return code == RELMQ_OK || err->native != ER_TABLEACCESS_DENIED_ERROR;
+}
+
 /* Before the hand-over there is no account to ask with, so the script is for a new database. On tables that exist, that
  * script stops with an error before it records anything. */
 static int print_sql(const relmq__settings *s, bool from_nothing)
@@ -147,16 +158,19 @@ static int print_sql(const relmq__settings *s, bool from_nothing)
 	const char *obstacle = relmq__program_unread_secret();
 
 	bool asks = !from_nothing && obstacle == NULL;
-	if (asks && relmq__db_open_any(&db, &s->mysql, PREVIEW_LOCK_WAIT_S, false, &err) != RELMQ_OK) {
+	if (asks && !can_ask(&db, s, &err)) {
 		obstacle = err.text;
 		asks = false;
 	}
 	if (obstacle != NULL)
 		(void) relmq__program_fail(
-		    "setup: this script is for a new database; that of an upgrade needs a login, which failed: %s",
+		    "setup: this script is for a new database; for that of an upgrade, relmq must be able to look: %s",
 		    obstacle);
 
 	relmq_code code = relmq__tables_preview(asks ? &db : NULL, s, true, &err);
+	if (code == RELMQ_EDB && err.native == ER_TABLEACCESS_DENIED_ERROR)
+		code =
+		    relmq__fail(&err, RELMQ_EDB, 0, "%s; use an account that may read all of relmq's tables", err.text);
 	return relmq__tables_close(&db, "setup", &s->mysql, code, &err);
 }
 

@@ -32,7 +32,12 @@ void relmq__setup_statements(const relmq__settings *s)
 		if (code == RELMQ_OK && q->handler.kind == RELMQ__HANDLER_SQL)
 			code = relmq__consumer_prepare(q, &db, warn, &err);
 
-		if (code == RELMQ_ECONFIG) {
+		if (code == RELMQ_ECONFIG && relmq__db_lacks_right((unsigned) err.native)) {
+			(void) printf(
+			    "note: queue %s: its statements were not checked, because only the consumer's account"
+			    " must have their rights; `relmq try` with that account checks them\n",
+			    q->queue);
+		} else if (code == RELMQ_ECONFIG) {
 			(void) relmq__program_fail("setup: warning: queue %s: %s; %s until that is fixed", q->queue,
 			    err.text, err.flags == RELMQ_F_RETRY ? "its messages wait" : "its consumer cannot start");
 		} else if (code != RELMQ_OK) {

@@ -176,7 +176,7 @@ relmq_code relmq__failure_read_waiting(
 	    " OR f.state = " RELMQ__SQL_FAILURE_RETRYING " AND f.state_at > NOW(6) - INTERVAL 1 MINUTE"
 	    " OR " IS_DROPPED ")",
 	    consumer);
-	if (any_in_table) /* with RabbitMQ, a consumer may lack the right to read message_parked */
+	if (any_in_table)
 		relmq__buf_adds(&sql, " AND (j.in_table = 0 OR " IS_DROPPED " OR " IN_TABLE ")");
 
 	relmq_code code = relmq__db_ask(db, &sql, rows, err);
@@ -221,28 +221,19 @@ relmq_code relmq__failure_read_parked(
 	return code;
 }
 
-static relmq_code count_parked(
-    relmq__db *db, const char *queue, const char *condition, int64_t most, int64_t *count, relmq__error *err)
+relmq_code relmq__failure_count_parked(
+    relmq__db *db, const char *queue, int64_t most, int64_t *count, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
 	relmq__failure_begin_select(db, &sql);
 	relmq__sql_addf(&sql,
-	    " COUNT(*) FROM (SELECT 1 FROM message_failure f WHERE f.queue = %s:bytes AND " ARRIVED
-	    "%s LIMIT %lld) few",
-	    queue, condition, (long long) most);
+	    " COUNT(*) FROM (SELECT 1 FROM message_failure f WHERE f.queue = %s:bytes AND " ARRIVED " AND " IN_TABLE
+	    " IS NULL LIMIT %lld) few",
+	    queue, (long long) most);
 
 	relmq_code code = sql.failed ? relmq__fail_nomem(err) : relmq__db_number(db, 0, count, err, "%s", sql.data);
 	relmq__buf_free(&sql);
 	return code;
-}
-
-/* With RabbitMQ, a consumer may lack the right to read message_parked. */
-relmq_code relmq__failure_count_parked(
-    relmq__db *db, const char *queue, int64_t most, int64_t *count, relmq__error *err)
-{
-	relmq_code code = count_parked(db, queue, " AND " IN_TABLE " IS NULL", most, count, err);
-	return code == RELMQ_EDB && db->class == RELMQ__DB_PERMANENT ? count_parked(db, queue, "", most, count, err)
-	                                                             : code;
 }
 
 relmq_code relmq__failure_count_in_broker(

@@ -226,12 +226,6 @@ static relmq_verdict run(relmq__handler *base, relmq_delivery *d, relmq__db *db,
 	return run_batch(base, &d, 1, &ran, db, scratch, 0);
 }
 
-static relmq_code check(relmq__handler *base, relmq__db *db, relmq__error *err)
-{
-	(void) base;
-	return relmq__saga_store_check(db, err);
-}
-
 static void close_coordinator(relmq__handler *base)
 {
 	free(base);
@@ -239,9 +233,7 @@ static void close_coordinator(relmq__handler *base)
 
 relmq_code relmq__handler_saga_open(relmq__handler **out, const relmq__saga_settings *kind, relmq__error *err)
 {
-	static const relmq__handler_ops ops = {
-		.run = run, .run_batch = run_batch, .check = check, .close = close_coordinator
-	};
+	static const relmq__handler_ops ops = { .run = run, .run_batch = run_batch, .close = close_coordinator };
 
 	coordinator *c = malloc(sizeof(*c));
 	if (c == NULL)

@@ -137,8 +137,4 @@ void relmq__saga_store_take(relmq__saga_store *store, relmq__saga *s);
 /** Frees the store's buffers, and what each of its sagas owns. */
 void relmq__saga_store_free(relmq__saga_store *store);
 
-/** Tries the statements of a transition, and changes nothing. RELMQ_ECONFIG with RELMQ_F_FATAL: message_saga or a right
- *  is missing. RELMQ_EDB: call again. */
-[[nodiscard]] relmq_code relmq__saga_store_check(relmq__db *db, relmq__error *err);
-
 #endif

@@ -250,19 +250,3 @@ void relmq__saga_store_free(relmq__saga_store *store)
 	relmq__buf_free(&store->messages);
 	relmq__multi_query_free(&store->multi);
 }
-
-relmq_code relmq__saga_store_check(relmq__db *db, relmq__error *err)
-{
-	relmq_code code =
-	    relmq__db_runf(db, NULL, err, "INSERT INTO message_saga SELECT * FROM message_saga WHERE FALSE");
-	if (code == RELMQ_OK)
-		code = relmq__db_runf(db, NULL, err, "UPDATE message_saga SET state = state WHERE FALSE");
-	if (code == RELMQ_OK)
-		code = relmq__outbox_check_rights(db, err);
-
-	if (code == RELMQ_OK || db->class != RELMQ__DB_PERMANENT)
-		return code;
-
-	return relmq__fail(err, RELMQ_ECONFIG, RELMQ_F_FATAL,
-	    "sagas need rights on message_saga and message_outbox: %s", mysql_error(db->mysql));
-}

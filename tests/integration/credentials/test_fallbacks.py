@@ -104,6 +104,13 @@ class Running(Case):
             self.assertRegex(sentence, r"runs, but refuses the login: the password's file, written \d+s ago, is newer")
             self.assertNotIn("second", sentence)
 
+        for name in "mysql", "rabbitmq":  # a second server is down
+            hosts = [f"127.0.0.1:{port}" for port in (self.config[name]["port"], self.dead_port)]
+            self.config[name] = {key: value for key, value in self.config[name].items() if key != "host"}
+            self.config[name]["hosts"] = hosts
+        for _ in range(6):  # the first broker is drawn at random
+            self.assertEqual(list(problems()), list(said))
+
         self.configure(alerts={"after": "0s", "command": ["sh", "-c", "cat >>alerts"]})
         serve = self.await_page(self.launch("relmq", "serve"))
         self.until(lambda: self.get("/").text.count("is newer than the server"), 2)

@@ -129,6 +129,18 @@ class Variables(Relayed):
         self.until_logged(relay, "SIGHUP")
         self.assertIn("was read again: log.level is debug\n", relay.log())
 
+    def test_a_reload_refuses_handlers_that_a_restart_would(self):
+        file = self.folder / "reloaded.json"
+        queue = {"queue": "q", "handler": {"kind": "sql", "statements": ["DO 0"]}}
+        file.write_text(json.dumps({"consumer": {"queues": [queue]}}))
+        daemon = self.daemon({"RELMQ_CONFIG": str(file)}, "relmq-consumer")
+        self.until_logged(daemon, "queue q does not exist")
+        queue |= {"key_from": "nonsense", "handler": {"kind": "sql", "statements": ["COMMIT"]}}
+        file.write_text(json.dumps({"consumer": {"queues": [queue]}}))
+        daemon.send_signal(signal.SIGHUP)
+        self.until_logged(daemon, "SIGHUP: error 2")
+        self.assertIn("the old configuration stays in force", daemon.log())
+
     def test_the_configuration_is_shown_with_its_origins_and_checked(self):
         shown = self.attempt({}, "relmq-consumer", "--show-config")
         self.assertEqual(json.loads(shown.stdout)["mysql"]["database"], self.name)

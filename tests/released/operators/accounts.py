@@ -36,6 +36,8 @@ def relay(uses: frozenset) -> Grants:
     grants += on(DML, "message_outbox outbox_lease outbox_relay relmq_process relmq_loss")
     if NO_BROKER in uses:
         grants += on("SELECT, INSERT, UPDATE", "message_deferred")
+    if UPGRADED in uses:
+        grants += on("SELECT, UPDATE", "relmq_adoption")
     if NO_BROKER in uses or UPGRADED in uses:
         grants += on("SELECT, INSERT, UPDATE", "relmq_broker")
         grants += on("SELECT", "relmq_layout relmq_binding_guard relmq_consumer relmq_consumer_sum")
@@ -48,7 +50,9 @@ def consumer(uses: frozenset) -> Grants:
     grants += on(DML, "message_inbox message_deferred message_step relmq_layout relmq_lease")
     grants += on(DML, "relmq_process relmq_loss relmq_consumer relmq_consumer_sum message_failure")
     if UPGRADED in uses:
-        grants += on("SELECT", "relmq_binding relmq_binding_guard relmq_retired") + on("INSERT", "message_outbox")
+        grants += on("SELECT", "relmq_binding relmq_binding_guard relmq_retired")
+        grants += on("SELECT", "message_parked relmq_watch") + on("SELECT, DELETE", "message_action")
+        grants += on("INSERT", "message_outbox")
     if UPGRADED in uses and NEW_NAME in uses:
         grants += on("SELECT", "message_saga message_outbox message_parked")
 

@@ -142,6 +142,7 @@ configure 30s
 run verify.sh --config "$dir/config"
 check "a policy without the key, and short handlers" 0
 configure 45m
+applies_timeout "a duration in parts" 5430000 --consumer-timeout '1.5 h 30s' q
 applies_timeout "the operator's value" 600000 --consumer-timeout 10m q
 run verify.sh --longest-handler 10m q
 check "the policy before the node" 1 'q: consumer-timeout: 10m, must be longer than the longest handler, 10m'

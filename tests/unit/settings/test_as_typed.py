@@ -57,7 +57,14 @@ class AsTyped(Case):
             "c.json:6: publisher.retry_delays[2]", "c.json:8: consumer.queues[0]",
             "c.json:8: consumer.queues[0].handler.url", "c.json:9: consumer.queues[1].queue", "c.json:9: queue a",
             "RELMQ_LOG_LEVEL: log.level"])
-        self.assertEqual(self.judge(text, "run", status=2).stderr.count("\n"), 10)  # but the variable and the SQL
+        self.assertEqual(self.judge(text, "run", status=2).stderr.count("\n"), 11)  # but the variable
+
+    def test_a_start_reports_all_errors_of_the_handlers(self):
+        handler = {"kind": "sql", "statements": ["COMMIT", "DO :nope"]}
+        text = json.dumps(self.config | queues({"key_from": "nonsense", "handler": handler}))
+        said = self.judge(text, "run", status=2).stderr
+        for error in "key_from", "statement 1", "statement 2":
+            self.assertIn(error, said)
 
     def test_no_error_is_the_consequence_of_another(self):
         saga = {"name": "s", "queue": "s", "steps": [{"name": "a", "command": "q0", "undo": "q1"}]}
@@ -111,6 +118,8 @@ class AsTyped(Case):
                 ({"mysql": {"ssl-ca": 1}}, '"ca_file" inside tls?'),
                 ({"mysql": {"timeout": 1}}, '"connect_timeout" or "read_timeout"?'),
                 ({"mysql": {"url": 1}}, '"host"? For a whole URL, set the variable RELMQ_MYSQL_URL'),
+                ({"broker_url": 1}, '"host" inside mysql or "host" inside rabbitmq'),
+                ({"publisher": {"exchange": 1}}, '"exchanges"?'), ({"mysql": {"name": 1}}, '"database"?'),
                 ({"rabbitmq": {"virtual-host": 1}}, '"vhost"?'),
                 ({"rabbitmq": {"prefetchCount": 1}}, '"prefetch" inside consumer?'),
                 ({"mysql": {"audit": 1}}, '"audit" at the top of the file?'), ({"database": {}}, '"mysql"?'),

@@ -194,7 +194,7 @@ class Coordinator(Sagas):
     def test_a_missing_table_or_right_ends_the_start(self):
         self.sql("RENAME TABLE message_saga TO hidden")
         try:
-            self.assertIn("message_saga' doesn't exist", self.call("relmq-consumer", config=config(), status=2))
+            self.assertIn("has no table message_saga", self.call("relmq-consumer", config=config(), status=1))
         finally:
             self.sql("RENAME TABLE hidden TO message_saga")
         self.sql(f"CREATE USER {self.name} IDENTIFIED BY '{ENV['RELMQ_MYSQL_PASSWORD']}';"
@@ -203,7 +203,7 @@ class Coordinator(Sagas):
             self.sql(f"GRANT DELETE ON {table} TO {self.name}")
         self.addCleanup(self.sql, f"DROP USER {self.name}")
         limited = config() | {"mysql": {"user": self.name}}
-        self.assertIn("DELETE command denied", self.call("relmq-consumer", config=limited, status=2))
+        self.assertRegex(self.call("relmq-consumer", config=limited, status=1), "GRANT .*DELETE ON .*message_outbox")
         self.sql(f"GRANT DELETE ON message_outbox TO {self.name}")
         self.consumer(limited)
         self.send(self.saga)

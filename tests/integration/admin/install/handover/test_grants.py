@@ -115,6 +115,21 @@ class Grants(Case):
             self.sql(ended.stdout)
         self.assertEqual(self.number("SELECT COUNT(*) FROM relmq_schema_addition"), 0)
 
+    def test_no_account_is_told_to_get_the_rights_of_another(self):
+        self.configure(consumer={"queues": [{"queue": "work", "handler": HANDLER}]})
+        self.sql("CREATE TABLE effects (n INT);" + self.printed("sql"))
+        self.make_accounts(self.printed("grants", "--each-program"))
+
+        said = self.call("relmq", "setup", config={"mysql": {"user": f"{self.name}-admin"}})
+        self.assertIn("note: queue work: its statements were not checked", said)
+        self.assertNotIn("warning", said)
+
+        relay = {"mysql": {"user": f"{self.name}-relay"}}
+        said = self.call("relmq", "setup", "--print", "sql", config=relay, status=1)
+        self.assertTrue(said.endswith("; use an account that may read all of relmq's tables\n"), said)
+        self.sql(f"REVOKE SELECT ON relmq_schema FROM `{self.name}-relay`")
+        self.assertIn("this script is for a new database", self.call("relmq", "setup", "--print", "sql", config=relay))
+
     def test_names_stay_names(self):
         odd = f"{self.name[-8:]}`; DROP x '"
         self.configure(mysql={"user": odd})
