@@ -24,6 +24,7 @@ Needs relmq. For a new service, prefer the script that relmq setup --print broke
   --prefix P           the service's name (default: mysql.database of --config. Without --config, or if
                        V-consumer serves these queues already: V, or relmq for vhost /)
   --narrow             let the accounts lose queues and exchanges that are not named any more
+  --same-name          let an exchange and another service's queue have one name, and so one permission
   --max-connections N  limits of the virtual host; -1: none. Without these two, what
   --max-queues N       was set before stays.
   --config FILE        take queues, exchanges and the virtual host from the programs' configuration
@@ -41,7 +42,7 @@ USAGE
 
 valued+=(config passwords prefix max-connections max-queues)
 repeated+=(exchange)
-plain+=(partitions narrow dry-run)
+plain+=(partitions narrow same-name dry-run)
 
 main() {
 	local user
@@ -54,6 +55,7 @@ main() {
 	connect
 	choose_prefix
 	plan_rights
+	refuse_sharing
 	refuse_narrowing
 
 	provide_vhost
@@ -94,13 +96,21 @@ plan_rights() {
 	jq --argjson known "$known" '.publisher.exchanges = $known.exchanges' <<<"$queues_only" >"$tmp/least.json"
 	jq --arg more "${option[exchange]:-}" '.publisher.exchanges += ($more | split("\n"))
 		+ [.consumer.queues[].bindings[].exchange] | .publisher.exchanges |= unique' "$tmp/least.json" >"$tmp/more.json"
-	least=$(plan_of "$tmp/least.json")
-	with_writing=$(plan_of "$tmp/more.json")
+	least=$(plan_of "$tmp/least.json" 2>&1) || die "relmq does not take these queues: ${least#*least.json: }"
+	with_writing=$(plan_of "$tmp/more.json" 2>&1) ||
+		die "relmq does not take these exchanges: ${with_writing#*more.json: }"
 
 	wanted=$(jq -s -c --arg prefix "$prefix" 'map(.permissions) as [$least, $more]
 		| {publisher: "relay", consumer: "consumer", dlx: "admin"}
 		| with_entries({key: "\($prefix)-\(.key)", value: ($least[.value] + ($more[.value] | {write}))})' \
 		<<<"$least$with_writing")
+}
+
+refuse_sharing() {
+	local why
+	why=$(evaluate sharing --argjson wanted "$wanted" --argjson exchanges "$(jq -c .exchanges <<<"$known")" \
+		--arg same_name "${option[same-name]:-}")
+	[[ -z $why ]] || die "nothing was changed: $why"
 }
 
 refuse_narrowing() {

@@ -153,9 +153,9 @@ static void add_need(const relmq__settings *s, const need *n, relmq__buf *patter
 	for (size_t i = 0; i < s->consumer.queue_count; i++)
 		add_consumed(&s->consumer.queues[i], n->on, pattern);
 
-	/* dlx.queues also has the queues that the file only declares and watches. */
-	bool is_of_any_ladder = n->on == WORK_QUEUES || n->on == PARKING_QUEUES || n->on == OLD_TIERS;
-	for (size_t i = 0; is_of_any_ladder && n->program != RELMQ__FOR_CONSUMER && i < s->dlx.queue_count; i++)
+	/* dlx.queues also has queues that a program with the C library may consume. */
+	bool is_of_any_ladder = n->on == WORK_QUEUES || n->on == PARKING_QUEUES || n->on == OLD_TIERS || n->on == HOMES;
+	for (size_t i = 0; is_of_any_ladder && i < s->dlx.queue_count; i++)
 		add_alternative(pattern, s->dlx.queues[i].queue, n->on);
 }
 

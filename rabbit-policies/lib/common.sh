@@ -138,6 +138,7 @@ take_queues() {
 	[[ -z ${option[partitions]:-} ]] || ladders=$(jq -c 'map(.partitions |= ([., 2] | max))' <<<"$ladders")
 	mapfile -t queues < <(jq -r '.[].queue' <<<"$ladders")
 	((${#queues[@]} > 0)) || {
+		[[ -z ${option[config]:-} ]] || die "${option[config]} names no queue: list them in consumer.queues"
 		usage >&2
 		exit 2
 	}

@@ -2,7 +2,7 @@
 # the reason. Follows policy.jq.
 
 first("refused\u001f" + strangers($ladders[].queue))
-// {consumer: {queues: [$ladders[] | {
+// {consumer: {queues: [$ladders | reduce .[] as $next ([]; . - [$next] + [$next]) | .[] | {
 	queue,
 	partitions: (if has_partitions(.queue) then 2 else 1 end),
 	bindings: (.bound // [] | unique | map({exchange: .})),

@@ -9,7 +9,7 @@ relmq__accounts relmq__accounts_of(const relmq__settings *s, const relmq__args *
 	relmq__accounts all = { .service = service != NULL ? service : s->mysql.database };
 
 	unsigned programs = RELMQ__FOR_ALL;
-	if (s->consumer.queue_count == 0)
+	if (s->dlx.queue_count == 0) /* has those of consumer.queues too */
 		programs &= ~(unsigned) RELMQ__FOR_CONSUMER;
 
 	if (!relmq__args_has(a, "--each-program")) {

@@ -131,6 +131,7 @@ static void add_policy(script *out, const relmq__settings *s, const relmq__dlx_q
 	add_word(out, " ", is_work ? q->queue : parking);
 	add_word(out, " ", relmq__member_text(p.wanted, "pattern"));
 	add_word(out, " ", is_work && q->work_queue == RELMQ__QUEUE_FOREIGN ? "foreign" : "own");
+	relmq__buf_addf(&out->text, " %lld", is_work ? (long long) q->partitions : 1);
 	add_keys(out, &p);
 }
 
@@ -146,8 +147,8 @@ static void add_wanted(script *out, const relmq__settings *s, const relmq__accou
 
 	if (s->dlx.queue_count > 0)
 		relmq__buf_adds(&out->text,
-		    "\n\t# A policy, its queue and its pattern. A key is set from the version and the number of nodes"
-		    " before it on.\n");
+		    "\n\t# A policy, its queue and its pattern, who declares the queue, and its number of partitions.\n"
+		    "\t# A key is set from the version and the number of nodes before it on.\n");
 	for (size_t i = 0; i < s->dlx.queue_count; i++) {
 		add_policy(out, s, &s->dlx.queues[i], "work");
 		add_policy(out, s, &s->dlx.queues[i], "parked");

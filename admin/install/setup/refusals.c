@@ -24,11 +24,12 @@ static bool fail(const relmq__error *err, relmq__buf *remedy)
 }
 
 /* Without --each-program, the script would give the account of one program the permissions of all. */
-static void add_script(const relmq__setup *setup, relmq__buf *remedy)
+static void add_script(const relmq__setup *setup, const relmq__error *err, relmq__buf *remedy)
 {
 	const char *dash = strrchr(setup->settings->rabbitmq.user, '-');
 
-	relmq__proposal_sentence(remedy, "; " RELMQ__PERMISSIONS_REMEDY);
+	if (strstr(err->text, "setup --print broker") == NULL)
+		relmq__proposal_sentence(remedy, "; " RELMQ__PERMISSIONS_REMEDY);
 	if (dash != NULL && strcmp(dash + 1, relmq__needer_name(RELMQ__FOR_ADMIN)) == 0)
 		relmq__buf_adds(remedy, " with --each-program");
 }
@@ -47,12 +48,12 @@ bool relmq__setup_fail_amqp(const relmq__setup *setup, bool logged_in, const rel
 	if (relmq__conn_at_limit(err))
 		relmq__buf_adds(&remedy, "; for the limits, see rabbitmqctl list_vhost_limits and list_user_limits");
 	if (err->native == (logged_in ? AMQP_ACCESS_REFUSED : AMQP_NOT_ALLOWED))
-		add_script(setup, &remedy);
+		add_script(setup, err, &remedy);
 
 	return fail(err, &remedy);
 }
 
-/* set_user_tags replaces all tags, so the command repeats those that the account has. */
+/* set_user_tags replaces all tags, so the command is named only if it can repeat those that the account has. */
 bool relmq__setup_fail_api(relmq__setup *setup, const relmq__error *err)
 {
 	relmq__buf remedy = { 0 };
@@ -62,17 +63,18 @@ bool relmq__setup_fail_api(relmq__setup *setup, const relmq__error *err)
 	if (err->native != RELMQ__HTTP_UNAUTHORIZED || setup->api.about_oauth)
 		return fail(err, &remedy);
 
-	add_script(setup, &remedy);
-	relmq__buf_adds(&remedy, ", or to let setup change policies: rabbitmqctl set_user_tags");
-	add_word(&remedy, setup->settings->rabbitmq.user);
+	add_script(setup, err, &remedy);
 
 	const relmq__management_request whoami = { .resource = "whoami" };
 	if (relmq__management_ask(&setup->api, whoami, &me, &ignored) == RELMQ_OK) {
+		relmq__buf_adds(&remedy, ", or to let setup change policies: rabbitmqctl set_user_tags");
+		add_word(&remedy, setup->settings->rabbitmq.user);
+
 		const json_t *tags = json_object_get(me, "tags");
 		for (size_t i = 0; json_is_string(json_array_get(tags, i)); i++)
 			add_word(&remedy, json_string_value(json_array_get(tags, i)));
+		add_word(&remedy, "policymaker");
 	}
-	add_word(&remedy, "policymaker");
 
 	json_decref(me);
 	return fail(err, &remedy);

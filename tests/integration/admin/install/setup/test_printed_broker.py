@@ -176,7 +176,9 @@ class PrintedBroker(Case):
 
         keys |= consumes("orders", partitions=2, bindings=[{"exchange": "orders"}])
         self.assertIn("`relmq setup --print broker", self.call("relmq", "setup", config=keys, status=1))
-        self.assertIn("keeps its password", self.hand_over(keys, passwords=0))
+        manage("PUT", path, policy | {"priority": 7, "definition": policy["definition"] | {"delivery-limit": 3}})
+        self.refused("has priority 7, delivery-limit 3: run this with --force", keys)
+        self.assertIn("keeps its password", self.hand_over(keys, run_with=["--force"], passwords=0))
         self.set_up(keys)
         self.assertEqual(manage("GET", path)["definition"], policy["definition"])
         self.assertCountEqual(manage("GET", f"users/{user}")["tags"], ["mine", "monitoring", f"relmq-service-{user}"])
@@ -192,7 +194,68 @@ class PrintedBroker(Case):
         self.refused("would also open the queue orders",
                      second | consumes("invoices", bindings=[{"exchange": "orders"}]))
         self.refused("could use the queue events", second | consumes("events"))
+        self.refused(f"queue orders belongs to the service {self.name}_first",
+                     second | {"dlx": {"queues": [{"queue": "orders"}]}}, run_with=["--same-name"])
         self.hand_over(first | consumes("orders", "events", bindings=[{"exchange": "events"}]))  # its own exchange
+
+    def make_vhost(self):
+        manage("PUT", f"vhosts/{self.vhost}")
+        manage("PUT", f"permissions/{self.vhost}/{manage('GET', 'whoami')['name']}", ALL_RIGHTS)
+
+    def make_account(self, name, pattern, tags=""):
+        manage("PUT", f"users/{name}", {"password": PASSWORD, "tags": tags})
+        if pattern is not None:
+            manage("PUT", f"permissions/{self.vhost}/{name}", dict.fromkeys(ALL_RIGHTS, pattern))
+
+    def make_policy(self, name, pattern, priority, definition, kind="policies"):
+        manage("PUT", f"{kind}/{self.vhost}/{name}",
+               {"pattern": pattern, "priority": priority, "definition": definition, "apply-to": "queues"})
+
+    def test_real_names_are_tried_on_real_patterns(self):
+        keys, _ = self.service("shop")
+        self.make_vhost()
+        self.make_policy("relmq.work.jobs.p5", r"^jobs\.p5$", 100, {"delivery-limit": 50})
+        self.make_policy("relmq.work.books", r"^books(\.p[0-9]+)?$", 100, {"delivery-limit": 50})
+        self.make_policy("house", r"^(?!amq\.)\w+\.parked$", 200, {"message-ttl": 2000})
+        self.make_policy("cap", "^capped", 0, {"expires": 9000}, "operator-policies")
+        self.make_account(self.name + "-old", r"^(a\x20b\x7cc|e-v)$")
+
+        self.refused("policy house would hide relmq.parked.orders on the queue orders.parked: lower its priority",
+                     keys | consumes("orders"))
+        manage("DELETE", f"policies/{self.vhost}/house")
+        self.refused('operator policy cap sets "expires":9000', keys | consumes("capped"))
+        self.refused("queue jobs.p5 is not this service's", keys | consumes("jobs", partitions=2))
+        self.refused("queue books.p7 is named like a partition of books", keys | consumes("books.p7"))
+        self.refused("could use the queue a b|c", keys | consumes("a b|c"))
+
+        self.make_account(keys["rabbitmq"]["user"], None, "administrator")
+        self.refused("exists, but not for the virtual host", keys | consumes("orders"))
+
+    def resize(self, keys, database, partitions):
+        consumer = self.start("relmq-consumer", config=keys)
+        self.until(lambda: database.sql("SELECT partitions FROM relmq_layout"), str(partitions))
+        self.stop(consumer)
+
+    def test_partitions_are_retired_before_their_permissions_go(self):
+        keys, database = self.service("shop", consumes("orders", partitions=2))
+        self.make_account(keys["rabbitmq"]["user"], None)
+        self.hand_over(keys, run_with=["--adopt"])
+        self.set_up(keys)
+        self.resize(keys, database, 2)
+
+        keys |= consumes("orders")
+        self.refused("queue orders still has partitions", keys, run_with=["--narrow"])
+        self.resize(keys, database, 1)
+        self.call("relmq", "queue", "retire", "orders", "--partitions", "--yes", config=keys)
+        self.hand_over(keys, run_with=["--narrow"])
+        self.call("relmq", "setup", config=keys)
+
+    def test_a_queue_of_dlx_queues_can_be_consumed(self):
+        keys, _ = self.service("shop", {"dlx": {"queues": [{"queue": "orders"}]}})
+        self.hand_over(keys, "--each-program")
+        self.set_up(self.as_program(keys, "admin"))
+        self.until_logged(self.start("relmq-consumer", config=self.as_program(keys, "consumer") | consumes("orders")),
+                          "consuming")
 
     def test_names_stay_text(self):
         queue = "a|b $(touch ran) `touch ran` 'c' \"d\" \\e, é"
@@ -208,8 +271,7 @@ class PrintedBroker(Case):
 
     def test_a_foreign_queue_keeps_its_own_settings(self):
         keys, _ = self.service("shop", consumes("classic", "plain", "limited", work_queue="foreign"), api=True)
-        manage("PUT", f"vhosts/{self.vhost}")
-        manage("PUT", f"permissions/{self.vhost}/{manage('GET', 'whoami')['name']}", ALL_RIGHTS)
+        self.make_vhost()
         for name, arguments in (("classic", {}), ("plain", {"x-queue-type": "quorum"}),
                                 ("limited", {"x-queue-type": "quorum", "x-max-length": 5})):
             manage("PUT", f"queues/{self.vhost}/{name}", {"durable": True, "arguments": arguments})
@@ -268,3 +330,19 @@ class PrintedBroker(Case):
                       self.provision("--vhost", self.name + "-staging", keys=second, status=2))
 
         self.assertIn(f"rights of {self.vhost}-consumer: set", self.provision(keys=first))
+
+    def test_provision_takes_and_opens_nothing_of_another_service(self):
+        self.make_vhost()
+        self.make_account(f"{self.vhost}-consumer", r"^orders$|^orders\.parked$|^events$", "relmq-service-shop")
+        other = "--vhost", self.vhost, "--prefix", self.name + "-other"
+        keys, _ = self.service("other", consumes("invoices", bindings=[{"exchange": "orders"}]))
+        before = self.state()
+
+        self.assertIn("-consumer belongs to the service shop",
+                      self.provision("--vhost", self.vhost, "orders", status=2))
+        self.assertIn("queue orders belongs to the service shop", self.provision(*other, "orders", status=2))
+        self.assertIn("could use the queue events", self.provision(*other, "events", status=2))
+        self.assertIn("would also open the queue orders", self.provision(keys=keys, status=2))
+        self.assertIn("would run", self.provision(*other, "--dry-run", "a", "b", "a"))
+        self.assertIn("service.json names no queue", self.provision(keys={}, status=2))
+        self.assertEqual(self.state(), before)
