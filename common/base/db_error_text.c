@@ -14,6 +14,8 @@ static bool quotes_no_value(long error)
 		/* names of databases, tables, columns, indexes, constraints and routines */
 		1046, 1048, 1049, 1054, 1136, 1146, 1176, 1193, 1264, 1265, 1305, 1318, 1356, 1364, 1406, 1412, 1442,
 		1451, 1452, 1932, 3819, 4025,
+		/* names of features that the server lacks; db/session.c also refuses a proxy with this */
+		1235,
 		/* locks and time limits */
 		1205, 1206, 1213, 1317, 1969, 3024, 3572,
 		/* the server's own state */
