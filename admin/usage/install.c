@@ -31,7 +31,8 @@ const relmq__option relmq__usage_setup_options[] = {
 	    .help = "change nothing, and print what somebody else must run: sql: the tables; grants: the database's "
 	            "accounts; broker: the broker's accounts and policies; definitions: policies and queues for "
 	            "RabbitMQ's import; plan: what the policy scripts need where relmq is not installed",
-	    .offer = RELMQ__OFFER_CHOICE, .choices = "sql definitions grants broker plan", .takes = RELMQ__TAKES_CHOICE },
+	    .offer = RELMQ__OFFER_CHOICE, .choices = "sql definitions grants broker plan",
+	    .takes = RELMQ__TAKES_CHOICE },
 	{ "--from-nothing", .help = "with --print sql: for an empty database, whatever the server has" },
 	{ "--each-program", .help = "with --print grants or broker: an account for each program, not the file's one" },
 	{ "--service", "NAME", .help = "with --print grants or broker: the service's name; default: mysql.database" },

@@ -38,8 +38,8 @@ const relmq__config_key relmq__tls_keys[] = {
 	            "server is down or read-only, relmq tries the next" }, \
 	{ "socket", TEXT(mysql_settings, socket), .fallback = "", .max = 107, .instead = "hosts", \
 	    .help = "Unix socket to use instead of host and port; not allowed with hosts or TLS" }, \
-	{ "user", TEXT(mysql_settings, user), .fallback = "relmq", .min = 1, .max = 255, \
-	    .help = "Name of the account" }, \
+	{ "user", TEXT(mysql_settings, user), UNSET(mysql_settings, user), .fallback = "relmq", .min = 1, \
+	    .max = 255, .help = "Name of the account" }, \
 	{ "password_file", FILE_AT(mysql_settings, password_file), .fallback = "", \
 	    .help = (password_help) }, \
 	{ "password", SECRET(mysql_settings, password) }, \

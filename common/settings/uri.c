@@ -626,6 +626,7 @@ static relmq_code apply_rabbitmq(const char *uri, relmq__rabbitmq_settings *s, r
 
 	if (rc == RELMQ_OK) {
 		take_tls_details(&p, &s->tls);
+		s->user_unset = s->user_unset && p.user == NULL;
 		take_login(&p, &s->user, &s->password, s->password_file, &s->credential);
 		take_servers(&p, &s->host, &s->hosts, &s->host_count, &s->port);
 		take(&p, "server_name", &s->server_name, &p.server_name);
@@ -659,6 +660,7 @@ static relmq_code apply_mysql(const char *uri, relmq__mysql_settings *s, relmq__
 	if (rc == RELMQ_OK)
 		rc = take_tls(&p, &s->tls);
 	if (rc == RELMQ_OK) {
+		s->user_unset = s->user_unset && p.user == NULL;
 		take_login(&p, &s->user, &s->password, s->password_file, &s->credential);
 		take_servers(&p, &s->host, &s->hosts, &s->host_count, &s->port);
 		take_tls_details(&p, &s->tls);

@@ -28,6 +28,7 @@ typedef struct relmq__tls_settings {
 
 typedef struct relmq__mysql_settings {
 	char *host, *socket, *user, *database;
+	bool user_unset;
 	char **hosts; /* instead of host, in order of preference: see settings/hosts.h */
 	size_t host_count;
 	char *password_file;    /* or the environment: RELMQ_MYSQL_PASSWORD */

@@ -88,7 +88,7 @@ duration_option() { # NAME
 			| [$text | select(test("\\A(?:\($part))+\\z")) | scan($part) | (.[0] | tonumber) * $units[.[1]]]
 			| add // 0 | round')
 		[[ $ms != 0 ]] || die "--$1 ${option[$1]}: give a duration, such as 90m or 1h30m"
-		[[ $ms =~ ^[0-9]{1,10}$ ]] && ((ms <= 24 * 86400000)) || die "--$1 ${option[$1]}: give 24d at most"
+		[[ $ms =~ ^[0-9]{1,10}$ && $ms -le $((24 * 86400000)) ]] || die "--$1 ${option[$1]}: give 24d at most"
 	fi
 	printf '%s' "$ms"
 }

@@ -2,6 +2,8 @@
 #include <stdio.h>
 
 #include "admin/install/handover/handover.h"
+#include "program/program.h"
+#include "program/proposal.h"
 
 relmq__accounts relmq__accounts_of(const relmq__settings *s, const relmq__args *a, const char *user)
 {
@@ -14,7 +16,8 @@ relmq__accounts relmq__accounts_of(const relmq__settings *s, const relmq__args *
 
 	if (!relmq__args_has(a, "--each-program")) {
 		relmq__account *only = &all.items[all.count++];
-		(void) snprintf(only->name, sizeof(only->name), "%s", user);
+		(void) snprintf(only->name, sizeof(only->name), "%s", user != NULL ? user : all.service);
+		all.is_missing_in_file = user == NULL;
 		only->programs = programs;
 		return all;
 	}
@@ -27,4 +30,11 @@ relmq__accounts relmq__accounts_of(const relmq__settings *s, const relmq__args *
 		own->programs = program;
 	}
 	return all;
+}
+
+void relmq__accounts_tell_of_name(const relmq__accounts *accounts, const char *key)
+{
+	if (accounts->is_missing_in_file)
+		(void) relmq__program_fail("setup: the configuration names no account: set %s to %s", key,
+		    relmq__shell_quoted(accounts->service).text);
 }

@@ -161,10 +161,7 @@ int relmq__handover_print_broker(const relmq__settings *s, const relmq__args *a,
 	if (s->broker == RELMQ__BROKER_NONE)
 		return relmq__program_misuse("setup: --print broker needs a broker, but broker is \"none\"");
 
-	relmq__accounts accounts = relmq__accounts_of(s, a, s->rabbitmq.user);
-	bool is_named_here = s->rabbitmq.user_unset && !relmq__args_has(a, "--each-program");
-	if (is_named_here)
-		accounts = relmq__accounts_of(s, a, accounts.service);
+	const relmq__accounts accounts = relmq__accounts_of(s, a, s->rabbitmq.user_unset ? NULL : s->rabbitmq.user);
 	if (accounts.items[0].name[0] == '-')
 		return relmq__program_misuse(
 		    "setup: rabbitmqctl takes no account whose name begins with \"-\": change rabbitmq.user or --service");
@@ -186,8 +183,7 @@ int relmq__handover_print_broker(const relmq__settings *s, const relmq__args *a,
 		(void) fputs(out.text.data, stdout);
 	relmq__buf_free(&out.text);
 
-	if (status == RELMQ__EXIT_OK && is_named_here)
-		(void) relmq__program_fail("setup: the configuration names no account: set rabbitmq.user to %s",
-		    relmq__shell_quoted(accounts.service).text);
+	if (status == RELMQ__EXIT_OK)
+		relmq__accounts_tell_of_name(&accounts, "rabbitmq.user");
 	return status;
 }

@@ -103,7 +103,7 @@ static void add_own_rights(relmq__buf *sql, const relmq__settings *s, const relm
 
 int relmq__handover_print_grants(const relmq__settings *s, const relmq__args *a)
 {
-	const relmq__accounts accounts = relmq__accounts_of(s, a, s->mysql.user);
+	const relmq__accounts accounts = relmq__accounts_of(s, a, s->mysql.user_unset ? NULL : s->mysql.user);
 	for (const relmq__account *one = accounts.items; one < accounts.items + accounts.count; one++) {
 		if (has_control_character(one->name) || has_control_character(s->mysql.database))
 			return relmq__program_misuse(
@@ -131,8 +131,10 @@ int relmq__handover_print_grants(const relmq__settings *s, const relmq__args *a)
 	add_own_rights(&sql, s, &accounts);
 
 	int status = sql.failed ? relmq__program_fail("setup: out of memory") : RELMQ__EXIT_OK;
-	if (status == RELMQ__EXIT_OK)
+	if (status == RELMQ__EXIT_OK) {
 		(void) fputs(sql.data, stdout);
+		relmq__accounts_tell_of_name(&accounts, "mysql.user");
+	}
 	relmq__buf_free(&sql);
 	return status;
 }

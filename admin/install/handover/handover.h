@@ -17,11 +17,14 @@ typedef struct relmq__accounts {
 	const char *service; /* --service, or else mysql.database */
 	relmq__account items[RELMQ__ACCOUNTS_MAX];
 	size_t count;
+	bool is_missing_in_file; /* the one account is named after the service, and the file must still name it */
 } relmq__accounts;
 
-/** The accounts on one server. There is one, called `user` as in the file. With --each-program there is one for each
- *  program, such as SERVICE-relay, and none for a consumer without queues. */
+/** The accounts on one server. There is one, called `user` as in the file, or for NULL after the service. With
+ *  --each-program there is one for each program, such as SERVICE-relay, and none for a consumer without queues. */
 relmq__accounts relmq__accounts_of(const relmq__settings *s, const relmq__args *a, const char *user);
+/** Says on stderr if the file's `key` must still name the account. */
+void relmq__accounts_tell_of_name(const relmq__accounts *accounts, const char *key);
 
 /** `relmq setup --print grants`. Returns the exit status. */
 int relmq__handover_print_grants(const relmq__settings *s, const relmq__args *a);

@@ -130,6 +130,17 @@ class Grants(Case):
         self.sql(f"REVOKE SELECT ON relmq_schema FROM `{self.name}-relay`")
         self.assertIn("this script is for a new database", self.call("relmq", "setup", "--print", "sql", config=relay))
 
+    def test_an_account_that_nothing_names_is_named_after_the_service(self):
+        self.config = {"mysql": {"database": "ledger"}}
+        self.env = {"RELMQ_CONFIG": str(self.file)}
+        urls = {"RELMQ_MYSQL_URL": "mysql://anna@localhost/ledger", "RELMQ_RABBITMQ_URL": "amqp://anna@localhost"}
+
+        for what, key, account in ("grants", "mysql.user", "TO `{}`@"), ("broker", "rabbitmq.user", "account {} "):
+            ended = self.capture("relmq", "setup", "--print", what)
+            self.assertIn(account.format("ledger"), ended.stdout)
+            self.assertIn(f"set {key} to ledger", ended.stderr)
+            self.assertIn(account.format("anna"), self.printed(what, env=urls))
+
     def test_names_stay_names(self):
         odd = f"{self.name[-8:]}`; DROP x '"
         self.configure(mysql={"user": odd})
