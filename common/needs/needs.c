@@ -25,14 +25,6 @@ static bool has_bindings(const relmq__consumer_settings *c)
 	return false;
 }
 
-static bool parks_in_place(const relmq__consumer_settings *c)
-{
-	for (size_t i = 0; i < c->queue_count; i++)
-		if (c->queues[i].on_park == RELMQ__PARK_HOLD_KEY)
-			return true;
-	return false;
-}
-
 bool relmq__feature_is_used(relmq__feature feature, const relmq__settings *s)
 {
 	switch (feature) {
@@ -42,8 +34,6 @@ bool relmq__feature_is_used(relmq__feature feature, const relmq__settings *s)
 		return has_bindings(&s->consumer);
 	case RELMQ__WITH_SAGAS:
 		return s->saga_count > 0;
-	case RELMQ__WITH_ON_PARK:
-		return parks_in_place(&s->consumer);
 	case RELMQ__WITH_AUDIT:
 		return s->audit;
 	case RELMQ__WITH_ACTIONS:
@@ -61,7 +51,6 @@ const char *relmq__feature_name(relmq__feature feature)
 		[RELMQ__WITHOUT_BROKER] = "`\"broker\": \"none\"`",
 		[RELMQ__WITH_BINDINGS] = "`bindings`",
 		[RELMQ__WITH_SAGAS] = "`sagas`",
-		[RELMQ__WITH_ON_PARK] = "`\"on_park\": \"hold_key\"`",
 		[RELMQ__WITH_AUDIT] = "`audit`",
 		[RELMQ__WITH_ACTIONS] = "`serve.actions`",
 		[RELMQ__WITH_ACTIONS_WITHOUT_BROKER] = "`serve.actions`, and no broker",

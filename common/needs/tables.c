@@ -75,14 +75,14 @@ static const struct row {
 	        ON(relmq_lease) | ON(relmq_consumer) | ON(relmq_consumer_sum) | ON(relmq_process) | ON(relmq_loss) },
 	{ RELMQ__FOR_CONSUMER, RELMQ__ALWAYS, SELECT,
 	    VERSIONS | ON(outbox_lease) | ON(relmq_binding) | ON(relmq_binding_guard) | ON(relmq_broker) |
-	        ON(relmq_retired) | ON(message_parked) | ON(relmq_watch) },
+	        ON(relmq_retired) | ON(relmq_watch) },
 	{ RELMQ__FOR_CONSUMER, RELMQ__ALWAYS, SELECT | DELETE, ON(message_action) }, /* purges it if no serve runs */
+	/* Also with a broker: the table takes a message that is too large for the parking queue. */
+	{ RELMQ__FOR_CONSUMER, RELMQ__ALWAYS, SELECT | INSERT | UPDATE, ON(message_parked) },
 	/* No file shows that its handlers never send: another service's saga may ask any queue for an answer. */
 	{ RELMQ__FOR_CONSUMER, RELMQ__ALWAYS, INSERT, ON(message_outbox) },
 	{ RELMQ__FOR_CONSUMER, RELMQ__WITH_BINDINGS, DML, ON(relmq_binding) | ON(relmq_binding_guard) },
 	{ RELMQ__FOR_CONSUMER, RELMQ__WITH_SAGAS, DML, ON(message_saga) | ON(message_outbox) },
-	{ RELMQ__FOR_CONSUMER, RELMQ__WITH_ON_PARK, SELECT | INSERT | UPDATE, ON(message_parked) },
-	{ RELMQ__FOR_CONSUMER, RELMQ__WITHOUT_BROKER, SELECT | INSERT | UPDATE, ON(message_parked) },
 
 	{ RELMQ__FOR_SERVE, RELMQ__ALWAYS, SELECT, EVERY_TABLE },
 	{ RELMQ__FOR_SERVE, RELMQ__ALWAYS, DML,

@@ -51,7 +51,7 @@ def consumer(uses: frozenset) -> Grants:
     grants += on(DML, "relmq_process relmq_loss relmq_consumer relmq_consumer_sum message_failure")
     if UPGRADED in uses:
         grants += on("SELECT", "relmq_binding relmq_binding_guard relmq_retired")
-        grants += on("SELECT", "message_parked relmq_watch") + on("SELECT, DELETE", "message_action")
+        grants += on("SELECT", "relmq_watch") + on("SELECT, DELETE", "message_action")
         grants += on("INSERT", "message_outbox")
     if UPGRADED in uses and NEW_NAME in uses:
         grants += on("SELECT", "message_saga message_outbox message_parked")
@@ -60,7 +60,7 @@ def consumer(uses: frozenset) -> Grants:
         grants += on(DML, "relmq_binding relmq_binding_guard")
     if SAGAS in uses:
         grants += on(DML, "message_saga message_outbox")
-    if NO_BROKER in uses:
+    if NO_BROKER in uses or UPGRADED in uses:
         grants += on("SELECT, INSERT, UPDATE", "message_parked")
     return grants
 

@@ -69,11 +69,11 @@ Test(too_large, a_plain_queue_keeps_the_message_until_the_table_has_it, GATE)
 {
 	consumer_open(&e, &(setup){ .queue = ON_RETRY_PASS });
 	make_queue_plain();
-	env_sql(&e, "RENAME TABLE message_parked TO away");
+	env_sql(&e, "ALTER TABLE message_parked ADD CONSTRAINT shut CHECK (queue IS NULL)");
 	start_with_a_large_message("reject");
 	EVENTUALLY(SOON_MS, proc_said(&consumer, "message big waits"));
 	EVENTUALLY(SOON_MS, effects_of(&e, "next") == 1);
-	env_sql(&e, "RENAME TABLE away TO message_parked");
+	env_sql(&e, "ALTER TABLE message_parked DROP CONSTRAINT shut");
 	expect_it_whole_in_the_table();
 }
 
