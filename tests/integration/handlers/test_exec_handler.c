@@ -232,7 +232,7 @@ Test(exec_handler, emitted_messages_are_committed_with_done, QUICK)
 	cr_assert_str_eq(ids, "of-a k next from a,of-c k next from c");
 	free(ids);
 	/* If the emitted message cannot be written, DONE is rolled back too. */
-	env_sql(&e, "RENAME TABLE message_outbox TO elsewhere");
+	env_sql(&e, "ALTER TABLE message_outbox ADD CHECK (msg_id <> 'of-d')");
 	put(&e, e.queue, (note[]){ { .id = "d", .order = "emit" }, { .id = "f" } }, 2);
 	EVENTUALLY(SOON_MS, env_ready(&e, parked(&e)) == 1 && inbox_done(&e) == 4);
 	relmq__msg *msg = env_get(&e, parked(&e));
