@@ -139,6 +139,14 @@ static void refuse_option(relmq__args *a, const char *word)
 	refuse(a, "no such option%s: %s%s", a->command != NULL ? " here" : "", word, hint);
 }
 
+/* If only the last of two values counted, a command would work on something else than its line says. */
+static void refuse_second_value(relmq__args *a, const relmq__option *o, const char *text)
+{
+	for (const relmq__arg *use = a->options; use < a->options + a->option_count; use++)
+		if (strcmp(use->name, o->name) == 0 && strcmp(use->text, text) != 0)
+			refuse(a, "%s takes one value, but is given twice: run the command once for each", o->name);
+}
+
 static void take_option(parser *p, int result, const char *word)
 {
 	relmq__args *a = p->args;
@@ -157,6 +165,8 @@ static void take_option(parser *p, int result, const char *word)
 		refuse(a, "%s takes no value", o->name);
 	} else {
 		const char *text = o->value != NULL ? optarg : "";
+		if (o->is_filter)
+			refuse_second_value(a, o, text);
 		a->options[a->option_count++] = (relmq__arg){ o->name, text, read_value(a, o, text) };
 	}
 }

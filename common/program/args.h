@@ -37,8 +37,9 @@ struct relmq__args { /* all texts are borrowed from argv */
 bool relmq__args_parse(relmq__args *a, const relmq__program *p, int argc, char **argv);
 void relmq__args_free(relmq__args *a);
 
-/* For a command. Every value has passed the check of its row. The last use of an option counts; for all uses, walk
- * `options`. A `name` that is in no table of the program aborts, so that a typing error cannot switch a filter off. */
+/* For a command. Every value has passed the check of its row. A filter has one value. Of another option the last use
+ * counts; for all uses, walk `options`. A `name` that is in no table of the program aborts, so that a typing error
+ * cannot switch a filter off. */
 bool relmq__args_has(const relmq__args *a, const char *name);
 /** NULL: the option is absent. */
 const char *relmq__args_text(const relmq__args *a, const char *name);

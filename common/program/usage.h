@@ -33,6 +33,7 @@ typedef struct relmq__option {
 	const char *choices; /* the choices, with spaces between them */
 	relmq__takes takes;
 	int64_t min, max;
+	bool is_filter; /* chooses what the command works on, by one value: a second, different one is refused */
 } relmq__option;
 
 typedef struct relmq__filters { /* options that several commands share */

@@ -4,6 +4,7 @@
 
 #include "admin/messages/waiting/waiting.h"
 #include "base/error.h"
+#include "base/fit.h"
 #include "base/minmax.h"
 #include "db/list.h"
 #include "db/times.h"
@@ -197,6 +198,22 @@ relmq_code relmq__waiting_each(const relmq__waiting_queue *q, const relmq__waiti
 
 	relmq__buf_free(&sql);
 	return relmq__db_finish(q->db, code, err);
+}
+
+relmq__unjudged_text relmq__unjudged_say(const relmq__unjudged_calls *calls)
+{
+	relmq__unjudged_text say = { "" };
+	size_t n = 0;
+
+	if (calls->keyless > 0)
+		n = relmq__fit_text(say.text, sizeof(say.text),
+		    "%llu open call(s) are left out, because the database has the key only of a message that has failed",
+		    (unsigned long long) calls->keyless);
+	if (calls->may_be_more)
+		(void) relmq__fit_text(say.text + n, sizeof(say.text) - n,
+		    "%sopen calls that began before the queue's newest %d messages are left out, unless you give their ids",
+		    n > 0 ? "; " : "", INBOX_ROWS);
+	return say;
 }
 
 const char *relmq__waiter_awaits(const relmq__waiting_queue *q, const relmq__waiter *w)

@@ -29,14 +29,20 @@ typedef struct relmq__uncounted { /* for relmq__uncounted_say() about the messag
 	int64_t until_us;
 } relmq__uncounted;
 
+typedef struct relmq__unjudged_calls { /* the open calls of a queue about which a search can say nothing */
+	uint64_t keyless;              /* were left out by a filter on the key, which is not known of them */
+	bool may_be_more;              /* a call may be older than all rows of the inbox that were read */
+} relmq__unjudged_calls;
+
 typedef struct relmq__waiting_filter { /* zero and NULL mean any */
 	char *const *ids;
 	size_t id_count;
-	const char *key, *reason; /* the whole key; a part of the reason */
-	const char *search;       /* an id, a key, or a part of the reason */
-	unsigned states;          /* a bit for each relmq__deferred_state */
-	bool only_first;          /* leave out the messages that are behind another */
-	int64_t limit;            /* for each of the places that are searched */
+	const char *key, *reason;        /* the whole key; a part of the reason */
+	const char *search;              /* an id, a key, or a part of the reason */
+	unsigned states;                 /* a bit for each relmq__deferred_state */
+	bool only_first;                 /* leave out the messages that are behind another */
+	int64_t limit;                   /* for each of the places that are searched */
+	relmq__unjudged_calls *unjudged; /* a result, for one queue */
 } relmq__waiting_filter;
 
 /** Fills `q` with the known queue `name`; with NULL, with the one at `index` of those that the configuration names, or
@@ -46,6 +52,12 @@ bool relmq__waiting_queue_of(const relmq__finder *f, const char *name, size_t in
  *  then the other rows. */
 [[nodiscard]] relmq_code relmq__waiting_each(const relmq__waiting_queue *q, const relmq__waiting_filter *filter,
     void (*fn)(void *arg, const relmq__waiter *w), void *arg, relmq__error *err);
+typedef struct relmq__unjudged_text {
+	char text[300];
+} relmq__unjudged_text;
+
+/** A sentence on how many calls are left out, and why; "": none is. */
+relmq__unjudged_text relmq__unjudged_say(const relmq__unjudged_calls *calls);
 /** What the message waits for, in a few words. The id `w->holder` belongs behind them. */
 const char *relmq__waiter_awaits(const relmq__waiting_queue *q, const relmq__waiter *w);
 /** Takes the message into account, if its failures cost no attempts. */

@@ -50,9 +50,11 @@ typedef struct relmq__action {
 	 * least one. */
 	const uint64_t *items; /* handles of messages, or ids of rows of the outbox */
 	size_t item_count;
-	const char *queue; /* the work queue; required for parked and waiting messages, and for a pause */
-	uint64_t group;
-	const char *search;
+	const char *queue;        /* the work queue; required for parked and waiting messages, and for a pause */
+	uint64_t group;           /* parked messages: see records/message/reason.h */
+	const char *pattern;      /* of that group, as the preview has found it; it selects nothing */
+	const char *search;       /* a part of a parked message, or of a waiting message's reason */
+	const char *msg_id, *key; /* waiting messages: the whole value */
 	const char *exchange, *routing_key; /* rows: failed and abandoned ones; to redirect: all unsent ones */
 	const char *saga, *saga_id;
 
@@ -71,6 +73,7 @@ typedef struct relmq__preview {
 	} lines[RELMQ__PREVIEW_LINES]; /* the first of the `count` messages */
 	size_t line_count;
 	char warning[320];           /* a sentence about what may follow; or "" */
+	char pattern[1024];          /* of the action's group; or "" */
 	char seal[RELMQ__SEAL_SIZE]; /* digits and dots */
 } relmq__preview;
 

@@ -126,3 +126,28 @@ void relmq__selection_free(relmq__selection *f)
 	relmq__idset_free(&f->touched);
 	relmq__buf_free(&f->chosen);
 }
+
+void relmq__selection_describe(relmq__buf *out, const relmq__action *a)
+{
+	const bool waits = relmq__action_is_on_waiting(a->kind);
+	const bool has_search = a->search != NULL && a->search[0] != '\0';
+	const struct {
+		const char *words, *value;
+	} filters[] = {
+		{ "with the id", a->msg_id },
+		{ "with the key", a->key },
+		{ "with the reason", a->group != 0 ? a->pattern : NULL },
+		{ waits ? "whose reason contains" : "whose id, key, type, reason or body contains",
+		    has_search ? a->search : NULL },
+		{ "for exchange", a->exchange },
+		{ "with routing key", a->routing_key },
+	};
+
+	const char *separator = " ";
+	for (size_t i = 0; a->item_count == 0 && i < sizeof(filters) / sizeof(filters[0]); i++) {
+		if (filters[i].value == NULL)
+			continue;
+		relmq__buf_addf(out, "%s%s \"%s\"", separator, filters[i].words, filters[i].value);
+		separator = ", ";
+	}
+}

@@ -46,4 +46,7 @@ bool relmq__selection_offer(relmq__selection *f, relmq__chosen c, const char *ms
 [[nodiscard]] relmq_code relmq__selection_close(relmq__selection *f, relmq__error *err);
 void relmq__selection_free(relmq__selection *f);
 
+/** Appends each filter of the action in words, such as ` with the key "44"`, for its preview and its record. */
+void relmq__selection_describe(relmq__buf *out, const relmq__action *a);
+
 #endif
