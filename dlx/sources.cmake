@@ -43,6 +43,7 @@ list(APPEND relmq_admin_sources
     dlx/operate/browse.c
     dlx/operate/catalog.c
     dlx/operate/copy.c
+    dlx/operate/same_id.c
     dlx/operate/transfer.c
     dlx/operate/unlimited.c
     dlx/operate/waiting.c)

@@ -23,7 +23,8 @@
 #define FROM(table, index) "FROM q STRAIGHT_JOIN message_" table " t FORCE INDEX (" index ") ON t.msg_id = q.id"
 
 enum { PAGE_IDS = 1000 };
-enum { QUESTION, TABLE, STATE, SINCE, AT, FAILED, HANDLED, REDIRECTED }; /* the columns of each SELECT */
+/* The columns of each SELECT. */
+enum { QUESTION, TABLE, STATE, SINCE, AT, FAILED, HANDLED, REDIRECTED, ATTEMPTED, PARKED_AT, DUPLICATE, COLUMNS };
 
 typedef enum table { INBOX, DEFERRED, PARKED, FAILURE, ACTION, OUTBOX } table;
 typedef enum rank {
@@ -46,6 +47,8 @@ relmq_code relmq__finder_open(relmq__finder *f, relmq__db *db, const relmq__sett
 		code = relmq__schema_has(db, "message_action", "run_lock", &f->has_actions, err);
 	if (code == RELMQ_OK)
 		code = relmq__schema_has(db, "relmq_loss", "noticed_at", &f->has_losses, err);
+	if (code == RELMQ_OK)
+		code = relmq__schema_has(db, "message_inbox", "duplicate_of", &f->has_duplicates, err);
 	if (code == RELMQ_OK)
 		code = relmq__deferred_sql_make(db, &f->deferred, err);
 	if (code == RELMQ_OK)
@@ -108,22 +111,24 @@ static void begin_select(relmq__buf *sql, table t)
 }
 
 typedef struct times { /* the SQL of the columns after STATE; NULL: 0 */
-	const char *since, *at, *failed, *handled, *redirected;
+	const char *since, *at, *failed, *handled, *redirected, *attempted, *parked, *is_duplicate;
 } times;
 
 static void end_select(relmq__buf *sql, times t, const char *from)
 {
-	const char *columns[] = { t.since, t.at, t.failed, t.handled, t.redirected };
+	const char *columns[] = { t.since, t.at, t.failed, t.handled, t.redirected, t.attempted, t.parked,
+		t.is_duplicate };
 	for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++)
 		relmq__buf_addf(sql, ", %s", columns[i] != NULL ? columns[i] : "0");
 	relmq__buf_addf(sql, " %s", from);
 }
 
-static void add_inbox(relmq__buf *sql)
+static void add_inbox(relmq__buf *sql, bool has_duplicates)
 {
 	const times t = {
 		.at = RELMQ__TIMESTAMP_US("processed_at"),
 		.handled = RELMQ__TIMESTAMP_US("COALESCE(lease_until, processed_at)"),
+		.is_duplicate = has_duplicates ? "duplicate_of IS NOT NULL" : NULL,
 	};
 	begin_select(sql, INBOX);
 	relmq__state_in_inbox(sql);
@@ -150,6 +155,7 @@ static void add_parked(relmq__buf *sql)
 	const times t = {
 		.since = "(" PARKED_US " + " UNPARKED_US ") DIV 2",
 		.at = RELMQ__TIMESTAMP_US("replayed_at"),
+		.parked = PARKED_US,
 	};
 	begin_select(sql, PARKED);
 	relmq__state_in_parked(sql);
@@ -161,6 +167,9 @@ static void add_parked(relmq__buf *sql)
 #define NOTICED_US   RELMQ__EPOCH_US("l.noticed_at")
 #define IS_PARKED    "state = " RELMQ__SQL_FAILURE_PARKED
 #define AWAITS_RETRY "state IN (" RELMQ__SQL_FAILURE_RETRYING ", " RELMQ__SQL_FAILURE_HELD ")"
+/* The last failure has parked the message, or ended a saga's command. A row that counts no failure was written later, by
+ * a command or for a replay. */
+#define WAS_GIVEN_UP "failures > 0 AND state <> " RELMQ__SQL_FAILURE_DONE " AND NOT " AWAITS_RETRY
 #define FIRST_LOSS_US                                                                                       \
 	"(SELECT MIN(" NOTICED_US ") FROM relmq_loss l WHERE l.queue = t.queue AND " RELMQ__SQL_TOOK_PARKED \
 	" AND " NOTICED_US " > " STATE_US ")"
@@ -173,6 +182,8 @@ static void add_failures(relmq__buf *sql, bool has_losses)
 		.since = "IF(" AWAITS_RETRY ", " FAILED_US ", " STATE_US ")",
 		.at = has_losses ? "COALESCE(IF(" IS_PARKED ", " FIRST_LOSS_US ", NULL), " STATE_US ")" : STATE_US,
 		.failed = FAILED_US,
+		.attempted = "IF(failures > 0, " FAILED_US ", 0)",
+		.parked = "IF(" WAS_GIVEN_UP ", " FAILED_US ", 0)",
 	};
 	begin_select(sql, FAILURE);
 	relmq__state_in_failure(sql, has_losses ? FIRST_LOSS_US " IS NOT NULL" : "FALSE");
@@ -232,13 +243,15 @@ static rank rank_of(table t, relmq__message_state state)
 
 static void take_row(relmq__where *all, MYSQL_ROW row)
 {
-	int64_t n[REDIRECTED + 1];
-	for (int i = 0; i <= REDIRECTED; i++)
+	int64_t n[COLUMNS];
+	for (int i = 0; i < COLUMNS; i++)
 		n[i] = relmq__field_number(row[i]);
 
 	relmq__where *w = &all[n[QUESTION]];
 	w->failed_us = relmq__max(n[FAILED], w->failed_us);
 	w->handled_us = relmq__max(n[HANDLED], w->handled_us);
+	w->attempted_us = relmq__max(n[ATTEMPTED], w->attempted_us);
+	w->parked_us = relmq__max(n[PARKED_AT], w->parked_us);
 	w->redirected_us = relmq__max(n[REDIRECTED], w->redirected_us);
 	w->is_redirected = w->redirected_us > w->failed_us;
 
@@ -251,6 +264,7 @@ static void take_row(relmq__where *all, MYSQL_ROW row)
 	w->since_us = n[SINCE];
 	w->state = state;
 	w->at_us = n[AT];
+	w->is_duplicate = state == RELMQ__IS_DONE && n[DUPLICATE] != 0;
 }
 
 relmq_code relmq__where_find(const relmq__finder *f, relmq__where *all, size_t count, bool in_outbox, relmq__error *err)
@@ -266,7 +280,7 @@ relmq_code relmq__where_find(const relmq__finder *f, relmq__where *all, size_t c
 		MYSQL_RES *rows = NULL;
 		relmq__buf_reset(&sql);
 		add_questions(&sql, f, all + first, relmq__min(count - first, PAGE_IDS));
-		add_inbox(&sql);
+		add_inbox(&sql, f->has_duplicates);
 		add_deferred(&sql, &f->deferred);
 		add_parked(&sql);
 		if (f->has_failures)

@@ -18,6 +18,9 @@ typedef struct relmq__where {
 	relmq__message_state state;
 	int64_t at_us; /* of a done, replayed or lost message: when that was; of RETRYING_ELSEWHERE: when it is due */
 	int64_t failed_us, handled_us; /* in any state: the last failure; the last time that a handler had the id */
+	int64_t attempted_us;          /* like failed_us, but only a failure that a consumer has recorded */
+	int64_t parked_us;             /* in any state: the last time that it is known to have been parked */
+	bool is_duplicate;             /* of a done message: once_per has dropped it */
 	bool is_redirected;            /* since its last failure, a replay has had another destination than the queue */
 	int64_t rank, since_us;        /* private: of the row that gave `state` */
 	int64_t redirected_us;         /* private */
@@ -42,6 +45,7 @@ typedef struct relmq__finder {
 	const relmq__settings *settings;
 	relmq__queue_rows queues;
 	bool has_failures, has_actions, has_losses; /* message_failure, message_action and relmq_loss can be read */
+	bool has_duplicates;                        /* message_inbox has the column duplicate_of */
 	relmq__deferred_sql deferred;
 	MYSQL_RES *names; /* private: the consumers' names in the inbox */
 } relmq__finder;

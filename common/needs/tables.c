@@ -19,7 +19,7 @@
 	X(message_parked, "placeholder")     \
 	X(message_parked_text, "id")         \
 	X(message_saga, "id")                \
-	X(message_action, "id")              \
+	X(message_action, "outcome")         \
 	X(message_check, "id")               \
 	X(message_repair, "name")            \
 	X(message_sought, "queue")           \

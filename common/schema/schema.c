@@ -151,6 +151,9 @@ static const relmq__migration additions[] = {
 	{ 40, "0040_takes_replies.sql", (const char[]){
 #embed "additions/0040_takes_replies.sql" suffix(, 0)
 	} },
+	{ 41, "0041_action_outcome.sql", (const char[]){
+#embed "additions/0041_action_outcome.sql" suffix(, 0)
+	} },
 };
 /* clang-format on */
 

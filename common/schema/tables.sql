@@ -546,6 +546,9 @@ CREATE TABLE IF NOT EXISTS message_action (
 	message LONGTEXT NULL,
 	-- The body after an edit.
 	new_body LONGBLOB NULL,
+	-- What became of a message that the action has sent again: 1 succeeded, 2 failed again, 3 dropped by once_per,
+	-- 4 its id was done before, 5 left to a later action. NULL: not known.
+	outcome TINYINT UNSIGNED NULL /*!80023 INVISIBLE */ /*M! INVISIBLE */,
 	PRIMARY KEY (id),
 	UNIQUE KEY token (token),
 	KEY action_id (action_id),

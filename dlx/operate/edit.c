@@ -201,7 +201,7 @@ static void add_header(relmq__buf *out, const char *name, const amqp_field_value
 static relmq_code edit_body(const relmq__edit *e, relmq__msg *m, relmq__buf *what, relmq__error *err)
 {
 	amqp_bytes_t given = { e->action->body_len, (void *) (uintptr_t) e->action->body };
-	amqp_bytes_t old = m->body, body = without_additions(m, given);
+	amqp_bytes_t old = m->body, body = e->is_typed ? given : without_additions(m, given);
 	if (relmq__bytes_equal(body, old))
 		return RELMQ_OK;
 

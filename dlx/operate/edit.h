@@ -17,6 +17,7 @@ typedef struct relmq__edit {
 	const char *force;           /* how error texts name the way to force an edit, such as "--force" */
 	const char *headers[RELMQ__EDIT_HEADERS_MAX]; /* "NAME=VALUE" sets a header, "NAME" removes it */
 	int header_count;
+	bool is_typed; /* the page has shown the body, so no final line end or byte order mark is taken off */
 } relmq__edit;
 
 /** @retval RELMQ_EINVAL a header's name is one that relmq writes */

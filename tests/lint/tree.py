@@ -71,7 +71,7 @@ PROGRAMS = ("publisher/", "dlx/", "consumer/", "admin/")
 DOORS = {
     "admin/": ("consumer/handlers/saga/operate.h", "consumer/daemon.h", "publisher/daemon.h",
                "consumer/trial/trial.h", "dlx/commands/commands.h", "dlx/ladder/ladder.h", "dlx/operate/operate.h",
-               "consumer/inbox/preempt.h", "dlx/table/parked_json.h"),
+               "dlx/operate/same_id.h", "consumer/inbox/preempt.h", "dlx/table/parked_json.h"),
     "consumer/": ("dlx/ladder/", "dlx/risk/", "dlx/table/"),  # it parks messages, and judges their replays
 }
 REVIEW = "consumer/review.h"  # each program's main.c, and relmq, check the whole configuration through it

@@ -3,7 +3,7 @@
 #include <pthread.h>
 
 #include "admin/health/inspect/parts.h"
-#include "admin/health/inspect/snapshot.h"
+#include "admin/health/inspect/pausing.h"
 #include "base/loops.h"
 #include "base/thread.h"
 
@@ -55,6 +55,12 @@ static bool inspect_servers(relmq__snapshot *s, relmq__counting counting, const 
 	return ok;
 }
 
+static void find_pausing(relmq__snapshot *s)
+{
+	for (relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++)
+		q->is_pausing = relmq__seen_pause(q) != NULL && !relmq__pause_of_snapshot(s, q->row).has_stopped;
+}
+
 relmq__snapshot *relmq__snapshot_take(const relmq__settings *s, relmq__counting counting, const relmq__snapshot *before)
 {
 	relmq__snapshot *snapshot = relmq__snapshot_new(s);
@@ -65,8 +71,10 @@ relmq__snapshot *relmq__snapshot_take(const relmq__settings *s, relmq__counting 
 		ok = relmq__inspect_routes(snapshot);
 	if (ok)
 		ok = relmq__inspect_bindings(snapshot);
-	if (ok)
+	if (ok) {
+		find_pausing(snapshot);
 		return snapshot;
+	}
 
 	relmq__snapshot_free(snapshot);
 	return NULL;

@@ -218,6 +218,7 @@ typedef struct relmq__seen_queue {
 	bool rests;
 	/* A check has got no answer, so the queue does not rest in the next inspection. */
 	bool is_half_checked;
+	bool is_pausing; /* it is paused by hand, and its consumers are not known to have stopped */
 	relmq__policy_check policies;
 	char refused_declaration[320]; /* without the management API: how a queue's arguments differ; or "" */
 	relmq__seen_bindings bindings;

@@ -1,8 +1,8 @@
 /* admin/health/rules/pause.c - what is no problem while a queue is paused by hand, and the one thing that is. */
 #include <string.h>
 
+#include "admin/health/inspect/pausing.h"
 #include "admin/health/rules/rule.h"
-#include "admin/messages/pause/pause.h"
 #include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/minmax.h"
@@ -49,7 +49,7 @@ void relmq__find_pause_ignored(relmq__evaluation *e)
 		return;
 
 	const relmq__hand_pause *pause = &q->row->pause;
-	relmq__pause_progress p = relmq__pause_progress_of(&e->snapshot->consumers, q->row);
+	relmq__pause_progress p = relmq__pause_of_snapshot(e->snapshot, q->row);
 
 	if (p.going > 0 && is_late(e, p.first))
 		relmq__evaluation_yes(e, pause->since_us,

@@ -20,8 +20,7 @@ enum {
 	LOCK_WAIT_S = 10,
 	WAIT_MS = 60000,
 	LOOK_MS = 200,
-	STARTING_MS = 1000, /* a starting consumer may take this long from reading the row to its first report */
-	SILENT_MS = 5000    /* the wait for a subscriber without a report, which may just have started */
+	SILENT_MS = 5000 /* the wait for a subscriber without a report, which may just have started */
 };
 
 typedef struct job {
@@ -77,8 +76,6 @@ static relmq_code change(job *j, relmq__action_kind kind, const relmq__args *a)
 	return code == RELMQ_OK ? relmq__pause_read(&j->db, j->queue, &j->row, &j->err) : code;
 }
 
-/* --- what a pause does not stop --------------------------------------------------------------- */
-
 /* --- waiting ---------------------------------------------------------------------------------- */
 
 /* Asks the broker for the queue's consumers, because another program writes no report. -1: not
@@ -122,6 +119,7 @@ static int tell_end(const job *j, const relmq__pause_progress *p, int64_t subscr
 		(void) relmq__program_fail(
 		    "warning: only the broker knows of consumers that write no report: %s", j->err.text);
 
+	relmq__cell_put(stdout, "queue ", j->queue, " is paused by hand: ");
 	if (p->stopped > 0)
 		(void) printf("%zu consumer(s) have stopped, and no handler of the queue runs\n", p->stopped);
 	else
@@ -141,18 +139,18 @@ static int look(job *j, int64_t *end_ms)
 		return relmq__program_fail(
 		    "queue pause: it is not known whether the consumers have stopped: %s", j->err.text);
 
-	relmq__pause_progress p = relmq__pause_progress_of(&reports, &j->row);
 	bool resumed = j->row.pause.since_us == 0;
-	int64_t subscribers = p.going == 0 ? count_subscribers(j) : 0;
+	bool have_all_reported = relmq__pause_progress_of(&reports, &j->row, 0).going == 0;
+	int64_t subscribers = have_all_reported ? count_subscribers(j) : 0;
+	relmq__pause_progress p = relmq__pause_progress_of(&reports, &j->row, subscribers);
 
 	if (subscribers > 0 && p.subscribed == 0)
 		*end_ms = relmq__min(*end_ms, relmq__now_ms() + RELMQ_FAIL_NUMBER("pause.silent_ms", SILENT_MS));
-	bool is_new = j->row.pause.lasted_ms < RELMQ_FAIL_NUMBER("pause.starting_ms", STARTING_MS);
 
 	int status = -1;
 	if (resumed)
 		status = relmq__program_fail("queue pause: somebody has resumed %s meanwhile", j->queue);
-	else if ((p.going == 0 && subscribers <= 0 && !is_new) || relmq__now_ms() >= *end_ms)
+	else if (p.has_stopped || relmq__now_ms() >= *end_ms)
 		status = tell_end(j, &p, subscribers);
 
 	relmq__reports_free(&reports);
@@ -186,13 +184,25 @@ static int pause_queue(job *j, const relmq__args *a)
 
 	relmq__cell_put(stdout, "queue ", j->queue, "");
 	if (was_paused) {
-		(void) printf(" was paused %s ago", relmq__age_of(j->row.pause.lasted_ms / 1000).text);
+		(void) printf(" was told to pause %s ago", relmq__age_of(j->row.pause.lasted_ms / 1000).text);
 		relmq__cell_put(stdout, " by ", j->row.pause.who, "");
 		relmq__cell_put(stdout, j->row.pause.why[0] != '\0' ? ": " : "", j->row.pause.why, "");
 	}
-	print_command(was_paused ? "; to end that" : " is paused by hand; to end that", "resume", j->queue);
+	print_command(was_paused ? "; to end that" : " is pausing; to end that", "resume", j->queue);
 
 	return wait_for_consumers(j, relmq__args_number(a, "--wait", WAIT_MS));
+}
+
+static const char *who_goes_on(job *j)
+{
+	relmq__reports reports;
+	if (relmq__reports_read(&j->db, &reports, &j->err) != RELMQ_OK)
+		return "it is not known whether a consumer runs";
+
+	const relmq__pause_progress p = relmq__pause_progress_of(&reports, &j->row, 0);
+	relmq__reports_free(&reports);
+	return p.stopped + p.going > 0 ? "its consumers go on within seconds"
+	                               : "no consumer runs, so its messages wait until one starts";
 }
 
 static int resume_queue(job *j, const relmq__args *a)
@@ -205,8 +215,8 @@ static int resume_queue(job *j, const relmq__args *a)
 
 	relmq__cell_put(stdout, "queue ", j->queue, "");
 	if (was_paused)
-		(void) printf(" is resumed after %s; its consumers go on within seconds\n",
-		    relmq__age_of(j->row.pause.lasted_ms / 1000).text);
+		(void) printf(
+		    " is resumed after %s; %s\n", relmq__age_of(j->row.pause.lasted_ms / 1000).text, who_goes_on(j));
 	else
 		(void) printf(" is not paused by hand\n");
 	return RELMQ__EXIT_OK;

@@ -8,6 +8,8 @@
 #include "base/nearest.h"
 #include "records/queues/queue_write.h"
 
+enum { STARTING_MS = 1000 }; /* a starting consumer may take this long from reading the row to its first report */
+
 static relmq_code fail_unknown(const relmq__queue_rows *rows, const char *queue, relmq__error *err)
 {
 	relmq__nearest near = { .word = queue };
@@ -55,7 +57,8 @@ relmq_code relmq__pause_switch(relmq__record *r, relmq__error *err)
 }
 
 /* A report names the pause for which its process has stopped, so a stop for an earlier pause does not count. */
-relmq__pause_progress relmq__pause_progress_of(const relmq__reports *all, const relmq__queue_row *row)
+relmq__pause_progress relmq__pause_progress_of(
+    const relmq__reports *all, const relmq__queue_row *row, int64_t subscribers)
 {
 	relmq__pause_progress p = { 0 };
 	for (size_t i = 0; i < all->process_count; i++) {
@@ -67,6 +70,7 @@ relmq__pause_progress relmq__pause_progress_of(const relmq__reports *all, const 
 			continue;
 
 		p.subscribed += r->subscribed;
+		p.resting += r->wants.stopped_for_us != 0;
 		if (r->wants.stopped_for_us == row->pause.since_us) {
 			p.stopped++;
 		} else {
@@ -75,5 +79,8 @@ relmq__pause_progress relmq__pause_progress_of(const relmq__reports *all, const 
 			p.going++;
 		}
 	}
+
+	bool is_new = row->pause.lasted_ms < RELMQ_FAIL_NUMBER("pause.starting_ms", STARTING_MS);
+	p.has_stopped = row->pause.since_us != 0 && p.going == 0 && subscribers <= 0 && !is_new;
 	return p;
 }

@@ -17,9 +17,14 @@
 typedef struct relmq__pause_progress { /* how far a queue's consumers obey its pause; borrows the reports */
 	size_t stopped, going;         /* `going`: not stopped yet */
 	size_t subscribed;             /* processes that are subscribed, in whichever state */
+	size_t resting;                /* processes that have stopped for any pause, also for an earlier one */
 	const relmq__report *first;    /* the process that started first among those `going` */
+	bool has_stopped;              /* the queue is paused, and nothing of it runs or can start */
 } relmq__pause_progress;
 
-relmq__pause_progress relmq__pause_progress_of(const relmq__reports *all, const relmq__queue_row *row);
+/** The one answer to whether a pause has taken hold. `subscribers` is the broker's count of the queue's consumers, with
+ *  those that write no report; below 0: not known. */
+relmq__pause_progress relmq__pause_progress_of(
+    const relmq__reports *all, const relmq__queue_row *row, int64_t subscribers);
 
 #endif

@@ -6,11 +6,14 @@
 #include "admin/messages/waiting/waiting.h"
 #include "admin/show/page/parts.h"
 #include "admin/trace/actions/actions.h"
+#include "dlx/operate/same_id.h"
 
 enum { RELMQ__PAGE_RATE_MAX = 100000 };
 
 /* parked.c */
 void relmq__page_browse(relmq__buf *out, const relmq__browse *b);
+/** Lets the person choose among the copies. */
+void relmq__page_choose_copy(relmq__buf *out, const relmq__same_id *copies);
 /** The page of one parked message. If `trace` is NULL, its timeline is not known, for the reason `why`. */
 void relmq__page_message(relmq__buf *out, const relmq__opened *m, const struct relmq__trace *trace, const char *why);
 
@@ -53,6 +56,7 @@ void relmq__page_saga_buttons(relmq__buf *out, const char *name, const char *id,
 typedef struct relmq__page_draft {
 	const relmq__action *action;
 	const char *user;
+	const char *why;               /* as typed before "Edit further"; or NULL */
 	const relmq__opened *message;  /* the message that is edited */
 	const relmq__buf *typed;       /* the text in the edit's textarea */
 	const relmq__preview *preview; /* NULL: the person has yet to fill in a form, or to fix `error` */
@@ -73,13 +77,22 @@ void relmq__page_loss(relmq__buf *out, const relmq__loss *loss, const char *name
 void relmq__page_setting(relmq__buf *out, const relmq__unsafe_setting *setting, const char *token);
 
 /* record.c: begin, then each touched message, then end. */
-/** With `stop_token`, asks whether to stop the action. */
-void relmq__page_action_begin(relmq__buf *out, const relmq__seen_action *a, const char *stop_token);
+typedef struct relmq__page_record {
+	const relmq__seen_action *action;
+	const relmq__snapshot *snapshot; /* tells how far a pause or a resume has got; or NULL */
+	const char *stop_token;          /* not NULL: asks whether to stop the action */
+	bool is_repeated;                /* the person has confirmed its preview a second time */
+} relmq__page_record;
+
+/** Whether the action or its queue's consumers are still at work, so that its page should load itself again. */
+bool relmq__page_action_goes_on(const relmq__page_record *record);
+void relmq__page_action_begin(relmq__buf *out, const relmq__page_record *record);
 void relmq__page_touched(void *out, const relmq__touched *t);
 void relmq__page_action_end(relmq__buf *out, uint64_t touched, uint64_t shown);
 /** Writes a link to the list from which the action has chosen its messages. */
 void relmq__page_what_is_left(relmq__buf *out, const relmq__seen_action *a);
-/** Shows up to RELMQ__PAGE_ROWS actions. If `count` is higher, adds a link to the next page. */
-void relmq__page_actions(relmq__buf *out, const relmq__seen_action *actions, size_t count);
+/** Shows up to RELMQ__PAGE_ROWS actions. If `count` is higher, adds a link to the next page. `s` may be
+ *  NULL. */
+void relmq__page_actions(relmq__buf *out, const relmq__seen_action *actions, size_t count, const relmq__snapshot *s);
 
 #endif

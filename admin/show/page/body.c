@@ -149,6 +149,12 @@ void relmq__body_to_text(relmq__buf *out, const relmq__buf *body)
 		relmq__buf_add(out, body->len > 0 ? body->data : "", body->len);
 }
 
+void relmq__body_edited_to_text(relmq__buf *out, const relmq__buf *old, const char *bytes, size_t len)
+{
+	if (layout_of(old) == AS_TYPED || !relmq__body_indent(out, bytes, len))
+		relmq__buf_add(out, bytes, len);
+}
+
 void relmq__body_from_text(relmq__buf *out, const relmq__buf *old, const char *text, size_t len)
 {
 	char why[160];

@@ -20,6 +20,8 @@ void relmq__page_difference(relmq__buf *out, const char *old, size_t old_len, co
 bool relmq__body_is_editable(const relmq__buf *body, uint64_t size);
 /** The text for the textarea. JSON in one line is indented, if that can be taken back exactly. */
 void relmq__body_to_text(relmq__buf *out, const relmq__buf *body);
+/** The text for the textarea from which relmq__body_from_text() has made these bytes. */
+void relmq__body_edited_to_text(relmq__buf *out, const relmq__buf *old, const char *bytes, size_t len);
 /** Makes a body of the text that the browser sent, with the line ends and the JSON layout of the body `old`. */
 void relmq__body_from_text(relmq__buf *out, const relmq__buf *old, const char *text, size_t len);
 

@@ -175,6 +175,33 @@ void relmq__page_browse(relmq__buf *out, const relmq__browse *b)
 	relmq__page_end(out);
 }
 
+void relmq__page_choose_copy(relmq__buf *out, const relmq__same_id *copies)
+{
+	relmq__page_begin(out, "Parked message");
+	RELMQ__HTML(out, "<h1 class='search'><small>Parked message</small><br>%s</h1>", copies->id);
+	RELMQ__HTML(out, "<p>%s parked %s. Choose the one that you mean.</p>\n",
+	    relmq__label_count((int64_t) copies->count).text,
+	    copies->count == 1 ? "copy was found" : "copies were found");
+	if (copies->note[0] != '\0')
+		relmq__page_prose(out, "card warn", copies->note);
+
+	RELMQ__HTML(out, "<ul class='card rows' id='copies'>\n");
+	for (size_t i = 0; i < copies->count && i < RELMQ__BROWSE_ENTRIES; i++) {
+		const relmq__parked_copy *c = &copies->first[i];
+		RELMQ__HTML(out, "<li><div class='head'><a href='message?item=%s", relmq__label_number(c->handle).text);
+		relmq__html_parameter(out, "queue", c->queue);
+		RELMQ__HTML(out, "'>Queue %s</a><small>%s · %s bytes</small></div><p class='failure'>%s</p></li>\n",
+		    c->queue, (c->handle & RELMQ__NO_ROW) == 0 ? "in the table message_parked" : "in the parking queue",
+		    relmq__label_count((int64_t) c->size).text, reason_or_none(c->reason));
+	}
+
+	if (copies->count > RELMQ__BROWSE_ENTRIES)
+		RELMQ__HTML(out, "<li class='quiet'>and %s more, which a search under Parked finds</li>\n",
+		    relmq__label_count((int64_t) (copies->count - RELMQ__BROWSE_ENTRIES)).text);
+	RELMQ__HTML(out, "</ul>\n");
+	relmq__page_end(out);
+}
+
 static void write_json(relmq__buf *out, const char *id, const char *title, const relmq__buf *json)
 {
 	if (json->len <= strlen("{}"))

@@ -1,5 +1,6 @@
 /* admin/show/page/preview.c - the page "/preview", the same for all actions: what will be touched, and the question
- * why. */
+ * why. A page either asks what to do, or confirms what it shows. It never does both, or a confirmation would ignore
+ * what was typed beside it. */
 #include <stdio.h>
 
 #include "admin/show/page/acting.h"
@@ -79,10 +80,16 @@ void relmq__page_button(relmq__buf *out, const relmq__action *a, const char *lab
 	RELMQ__HTML(out, "'>%s</a>", label);
 }
 
-static void end_form(relmq__buf *out, const relmq__action *a, const char *style, const char *label)
+/* Enter in a field presses the form's first button, which is the one with `label`. */
+static void end_form(relmq__buf *out, const relmq__page_draft *d, const char *style, const char *label)
 {
-	RELMQ__HTML(
-	    out, "<div class='buttons'><button class='%s'>%s</button><a href='%s?", style, label, kinds[a->kind].list);
+	const relmq__action *a = d->action;
+
+	RELMQ__HTML(out, "<div class='buttons'><button class='%s'>%s</button>", style, label);
+	if (a->kind == RELMQ__ACT_EDIT && d->preview != NULL)
+		RELMQ__HTML(out, "<button formaction='preview' formnovalidate>Edit further</button>");
+
+	RELMQ__HTML(out, "<a href='%s?", kinds[a->kind].list);
 	relmq__html_parameter(out, relmq__action_is_on_queue(a->kind) ? "name" : "queue", a->queue);
 	RELMQ__HTML(out, "'>Cancel</a></div></form>\n");
 }
@@ -127,15 +134,30 @@ static void write_question(relmq__buf *out, const relmq__page_draft *d)
 	RELMQ__HTML(out, "<input type='hidden' name='plan' value='");
 	write_plan(out, &bare);
 	RELMQ__HTML(out, "'>");
+	if (d->why != NULL)
+		RELMQ__HTML(out, "<input type='hidden' name='why' value='%s'>", d->why);
 
 	if (edits)
 		write_editor(out, d);
 	else
 		write_destination(out, d->action);
-	end_form(out, d->action, d->preview == NULL ? "main" : "", edits ? "Show the difference" : "Show the rows");
+	end_form(out, d, "main", edits ? "Show the difference" : "Show the rows");
 }
 
 /* --- the preview ----------------------------------------------------------------------------- */
+
+/* Says where the messages differ from those that the person may have ticked. */
+static void write_scope(relmq__buf *out, const relmq__action *a, uint64_t count)
+{
+	if (a->item_count > count)
+		RELMQ__HTML(out,
+		    "<p class='card warn' id='scope'>Left out: %s of the %s that you ticked. They have moved on, or this"
+		    " action is not possible for them.</p>\n",
+		    relmq__label_count((int64_t) (a->item_count - count)).text,
+		    relmq__label_count((int64_t) a->item_count).text);
+	else if (a->item_count == 0 && a->kind <= RELMQ__ACT_SKIP)
+		RELMQ__HTML(out, "<p class='quiet' id='scope'>Ticked boxes do not count here.</p>\n");
+}
 
 static void write_touched(relmq__buf *out, const relmq__page_draft *d)
 {
@@ -148,6 +170,7 @@ static void write_touched(relmq__buf *out, const relmq__page_draft *d)
 		RELMQ__HTML(out, "</p>\n");
 	}
 
+	write_scope(out, a, p->count);
 	RELMQ__HTML(out, "<ul class='card rows touched' id='touched'>\n");
 	for (size_t i = 0; i < p->line_count; i++)
 		RELMQ__HTML(out, "<li><b>%s</b><span>%s</span></li>\n", p->lines[i].msg_id, p->lines[i].text);
@@ -166,6 +189,8 @@ static void write_touched(relmq__buf *out, const relmq__page_draft *d)
 		RELMQ__HTML(out, "<div class='card' id='difference'>");
 		relmq__page_difference(out, d->message->body.data, d->message->body.len, a->body, a->body_len);
 		RELMQ__HTML(out, "</div>\n");
+		if (a->forced)
+			RELMQ__HTML(out, "<p class='card warn' id='forced'>Forced: the new body is not checked.</p>\n");
 	}
 }
 
@@ -177,8 +202,8 @@ static void write_confirmation(relmq__buf *out, const relmq__page_draft *d, cons
 	    "<form class='card fields' id='confirm' action='act' method='post'>"
 	    "<input type='hidden' name='plan' value='%s'><input type='hidden' name='token' value='%s'>"
 	    "<label for='why'>Why? <small>The record keeps this%s%s</small></label>"
-	    "<input id='why' name='why' required maxlength='250' pattern='.*\\S.*'>",
-	    d->plan, d->token, d->user[0] != '\0' ? " under the name " : "", d->user);
+	    "<input id='why' name='why' value='%s' required maxlength='250' pattern='.*\\S.*'>",
+	    d->plan, d->token, d->user[0] != '\0' ? " under the name " : "", d->user, d->why);
 
 	if (kind == RELMQ__ACT_REPLAY && d->preview->count > 1)
 		RELMQ__HTML(out,
@@ -186,7 +211,7 @@ static void write_confirmation(relmq__buf *out, const relmq__page_draft *d, cons
 		    "<input id='rate' name='rate' type='number' value='%d' min='1' max='%d' required>",
 		    DEFAULT_RATE, RELMQ__PAGE_RATE_MAX);
 
-	end_form(out, d->action, kinds[kind].gives_up ? "main stop" : "main", title);
+	end_form(out, d, kinds[kind].gives_up ? "main stop" : "main", title);
 }
 
 void relmq__page_preview(relmq__buf *out, const relmq__page_draft *d)
@@ -209,12 +234,6 @@ void relmq__page_preview(relmq__buf *out, const relmq__page_draft *d)
 	} else {
 		write_touched(out, d);
 		write_confirmation(out, d, title.text);
-	}
-
-	if (d->preview != NULL && a->kind == RELMQ__ACT_EDIT) {
-		RELMQ__HTML(out, "<details><summary>Edit further</summary>");
-		write_question(out, d);
-		RELMQ__HTML(out, "</details>\n");
 	}
 
 	relmq__page_end(out);

@@ -28,7 +28,8 @@ typedef struct draft {
 	char token[64];
 } draft;
 
-/* Loads the message to be edited. The action has no body until the person has submitted the editor's text. */
+/* Loads the message to be edited. The action has no body until the person has submitted the editor's text. A plan that
+ * has a body already comes from "Edit further", and that body goes back into the editor. */
 static relmq_code read_edit(relmq__web_routes *routes, relmq__db *db, draft *d, relmq__error *err)
 {
 	relmq__action *a = &d->plan.action;
@@ -43,8 +44,10 @@ static relmq_code read_edit(relmq__web_routes *routes, relmq__db *db, draft *d, 
 		return relmq__fail(err, RELMQ_EINVAL, 0, "%s", RELMQ__BODY_NOT_EDITABLE);
 
 	const relmq__field *text = relmq__form_find(&d->plan.form, "text");
-	a->body = NULL;
-	if (text == NULL) {
+	if (text == NULL && a->body != NULL) {
+		relmq__body_edited_to_text(&d->typed, old, a->body, a->body_len);
+		a->body = NULL;
+	} else if (text == NULL) {
 		relmq__body_to_text(&d->typed, old);
 	} else {
 		relmq__buf_add(&d->typed, text->value, text->len);
@@ -77,7 +80,8 @@ static relmq_code answer_draft(
     relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, draft *d, relmq__error *err)
 {
 	relmq__action *a = &d->plan.action;
-	relmq__page_draft page = { a, .user = r->user, .message = &d->message, .typed = &d->typed };
+	relmq__page_draft page = { a, .user = r->user, .why = relmq__form_text(&r->form, "why"), .message = &d->message,
+		.typed = &d->typed };
 	const bool edits = a->kind == RELMQ__ACT_EDIT, redirects = a->kind == RELMQ__ACT_REDIRECT;
 
 	a->token = a->seal = NULL;
@@ -145,10 +149,11 @@ static const char *signed_field(const relmq__web_routes *routes, relmq__web_requ
 }
 
 /* Redirects to the action's page, so that reloading the answer does not repeat the POST. */
-static void lead_to_record(relmq__web_request *r, uint64_t id)
+static void lead_to_record(relmq__web_request *r, uint64_t id, bool is_repeated)
 {
 	r->status = MHD_HTTP_SEE_OTHER;
-	(void) snprintf(r->location, sizeof(r->location), "action?id=%llu", (unsigned long long) id);
+	(void) snprintf(r->location, sizeof(r->location), "action?id=%llu%s", (unsigned long long) id,
+	    is_repeated ? "&again=1" : "");
 }
 
 static relmq_code read_job(relmq__job *job, const char *plan, const relmq__web_request *r, relmq__error *err)
@@ -189,14 +194,15 @@ relmq_code relmq__route_act(relmq__web_routes *routes, relmq__db *db, relmq__web
 
 	relmq__job *job = calloc(1, sizeof(*job));
 	uint64_t id = 0;
+	bool is_repeated = false;
 	relmq_code code = job != NULL ? read_job(job, plan, r, err) : relmq__fail_nomem(err);
 	if (code == RELMQ_OK)
-		code = relmq__jobs_start(&routes->jobs, job, &id, err);
+		code = relmq__jobs_start(&routes->jobs, job, &id, &is_repeated, err);
 	else
 		relmq__job_free(job);
 
 	if (code == RELMQ_OK)
-		lead_to_record(r, id);
+		lead_to_record(r, id, is_repeated);
 	return code;
 }
 
@@ -206,7 +212,7 @@ relmq_code relmq__route_stop(relmq__web_routes *routes, relmq__db *db, relmq__we
 		return RELMQ_OK;
 	const uint64_t id = relmq__form_number(&r->form, "id");
 	relmq__utf8_sanitize(r->user, strlen(r->user));
-	lead_to_record(r, id);
+	lead_to_record(r, id, false);
 	return relmq__action_stop(db, id, r->user, err);
 }
 
@@ -343,6 +349,25 @@ relmq_code relmq__route_acknowledge(relmq__web_routes *routes, relmq__db *db, re
 
 /* --- the record ------------------------------------------------------------------------------ */
 
+/* An inspection that began after the newest pause or resume among the actions. NULL: there is no such action, or the
+ * servers are slow. */
+static relmq__inspection *inspect_after(relmq__web_routes *routes, const relmq__seen_action *actions, size_t count)
+{
+	const relmq__seen_action *a = actions;
+	while (a < actions + count && !(relmq__action_is_on_queue(a->kind) && a->state == RELMQ__ACTION_DONE))
+		a++;
+	if (a == actions + count)
+		return NULL;
+
+	const int64_t wait_ms = RELMQ_FAIL_PATIENT(INSPECTION_MS);
+	relmq__inspection *in = relmq__inspector_get(routes->inspector, routes->jobs.settings->serve.cache_ms, wait_ms);
+	if (in == NULL || in->snapshot->clock_us >= a->ended_us)
+		return in;
+
+	relmq__inspection_release(in);
+	return relmq__inspector_get(routes->inspector, 0, wait_ms);
+}
+
 relmq_code relmq__route_action(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq__error *err)
 {
 	const uint64_t id = relmq__form_number(&r->form, "id");
@@ -357,9 +382,14 @@ relmq_code relmq__route_action(relmq__web_routes *routes, relmq__db *db, relmq__
 	const relmq__token token = relmq__access_sign(routes->jobs.settings, r->user, relmq__label_number(id).text);
 	const bool running = action.state == RELMQ__ACTION_RUNNING, stops = relmq__form_find(&r->form, "stop") != NULL;
 	relmq__actions_read_results(db, routes->jobs.settings, &action, 1);
-	r->refresh = running && !stops;
 
-	relmq__page_action_begin(&r->body, &action, stops ? token.text : NULL);
+	relmq__inspection *in = inspect_after(routes, &action, 1);
+	const relmq__page_record record = { &action, .snapshot = in != NULL ? in->snapshot : NULL,
+		.stop_token = stops ? token.text : NULL, .is_repeated = relmq__form_find(&r->form, "again") != NULL };
+	r->refresh = relmq__page_action_goes_on(&record) && !stops;
+	relmq__page_action_begin(&r->body, &record);
+	relmq__inspection_release(in);
+
 	if (!running)
 		code = relmq__touched_each(db, id, TOUCHED_SHOWN, relmq__page_touched, &r->body, err);
 	relmq__page_action_end(&r->body, running ? 0 : action.done, TOUCHED_SHOWN);
@@ -378,7 +408,9 @@ relmq_code relmq__route_actions(relmq__web_routes *routes, relmq__db *db, relmq_
 	    relmq__actions_read(db, last != 0 ? last : INT64_MAX, actions, RELMQ__PAGE_ROWS + 1, &count, err);
 	if (code == RELMQ_OK) {
 		relmq__actions_read_results(db, routes->jobs.settings, actions, count);
-		relmq__page_actions(&r->body, actions, count);
+		relmq__inspection *in = inspect_after(routes, actions, count);
+		relmq__page_actions(&r->body, actions, count, in != NULL ? in->snapshot : NULL);
+		relmq__inspection_release(in);
 	}
 
 	free(actions);

@@ -28,17 +28,12 @@ relmq_code relmq__route_parked(relmq__web_routes *routes, relmq__db *db, relmq__
 	return code;
 }
 
-relmq_code relmq__route_message(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq__error *err)
+static relmq_code show_message(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, const char *queue,
+    uint64_t item, relmq__error *err)
 {
-	const uint64_t item = relmq__form_number(&r->form, "item");
-	const char *id = relmq__form_text(&r->form, "id");
-	if (item == 0 && id == NULL)
-		return relmq__fail(err, RELMQ_EINVAL, 0, "this address names no message");
-
 	relmq__opened message = { 0 };
 	relmq__trace trace = { 0 };
-	relmq_code code =
-	    relmq__catalog_open(routes->jobs.catalog, db, relmq__form_text(&r->form, "queue"), item, id, &message, err);
+	relmq_code code = relmq__catalog_open(routes->jobs.catalog, db, queue, item, NULL, &message, err);
 	if (code == RELMQ_OK) {
 		bool traced =
 		    relmq__trace_read(&trace, db, routes->jobs.settings, message.entry.id, false, err) == RELMQ_OK;
@@ -47,6 +42,36 @@ relmq_code relmq__route_message(relmq__web_routes *routes, relmq__db *db, relmq_
 
 	relmq__trace_free(&trace);
 	relmq__opened_free(&message);
+	return code;
+}
+
+/* Only a queue and an item together name one copy. Any other address opens a message only if it is known to fit no
+ * other: an id may be parked in several queues, in the table and in the broker, or twice. */
+relmq_code relmq__route_message(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq__error *err)
+{
+	const uint64_t item = relmq__form_number(&r->form, "item");
+	const char *id = relmq__form_text(&r->form, "id"), *queue = relmq__form_text(&r->form, "queue");
+	if (item == 0 && id == NULL)
+		return relmq__fail(err, RELMQ_EINVAL, 0, "this address names no message");
+	if (item != 0 && queue != NULL)
+		return show_message(routes, db, r, queue, item, err);
+
+	relmq__same_id *copies = calloc(1, sizeof(*copies));
+	if (copies == NULL)
+		return relmq__fail_nomem(err);
+
+	relmq_code code = relmq__catalog_same_id(routes->jobs.catalog, db, queue, item, id, copies, err);
+	const bool is_complete = copies->note[0] == '\0';
+
+	if (code == RELMQ_OK && copies->count == 0)
+		code =
+		    relmq__fail(err, RELMQ_EINVAL, 0, "%s", is_complete ? "no such message is parked" : copies->note);
+	else if (code == RELMQ_OK && copies->count == 1 && is_complete)
+		code = show_message(routes, db, r, copies->first[0].queue, copies->first[0].handle, err);
+	else if (code == RELMQ_OK)
+		relmq__page_choose_copy(&r->body, copies);
+
+	free(copies);
 	return code;
 }
 

@@ -60,7 +60,7 @@ static bool runs_on(relmq__job *job)
 	return pthread_timedjoin_np(job->thread, NULL, &until) != 0;
 }
 
-relmq_code relmq__jobs_start(relmq__jobs *all, relmq__job *job, uint64_t *id, relmq__error *err)
+relmq_code relmq__jobs_start(relmq__jobs *all, relmq__job *job, uint64_t *id, bool *is_repeated, relmq__error *err)
 {
 	int slot = take_slot(all);
 	if (slot < 0) {
@@ -72,6 +72,7 @@ relmq_code relmq__jobs_start(relmq__jobs *all, relmq__job *job, uint64_t *id, re
 	relmq_code code = relmq__action_begin(all->catalog, all->settings, &job->plan.action, id, &job->run, err);
 	bool begun = code == RELMQ_OK && job->run != NULL;
 	bool is_running = false;
+	*is_repeated = code == RELMQ_OK && !begun;
 	if (begun) {
 		LOG_INFO("serve", "action %llu: %s by %s", (unsigned long long) *id,
 		    relmq__action_names[job->plan.action.kind], job->who);

@@ -30,8 +30,9 @@ typedef struct relmq__jobs {
 /** Accepts NULL. */
 void relmq__job_free(relmq__job *job);
 /** Starts the job, takes it, and waits up to a second for its end. `*id` is the action's id in the record, also if the
- *  same action had begun before. */
-[[nodiscard]] relmq_code relmq__jobs_start(relmq__jobs *all, relmq__job *job, uint64_t *id, relmq__error *err);
+ *  same action had begun before, which sets `*is_repeated`. */
+[[nodiscard]] relmq_code relmq__jobs_start(
+    relmq__jobs *all, relmq__job *job, uint64_t *id, bool *is_repeated, relmq__error *err);
 /** Waits for the running actions. Call after relmq__catalog_stop(), when no request runs any more. */
 void relmq__jobs_end(relmq__jobs *all);
 

@@ -32,8 +32,11 @@ static inline bool relmq__action_sends(relmq__action_kind kind)
 	return kind != RELMQ__ACT_DROP && kind != RELMQ__ACT_PARK && kind != RELMQ__ACT_SKIP && kind < RELMQ__ACT_PAUSE;
 }
 
-/** For the finished actions, fills `since`: how many of their messages have succeeded or failed again. Stops after
- *  about a second. */
+/** For the finished actions, fills `since` with what became of their messages, and stores each outcome that is final.
+ *  Stops after about a second. */
 void relmq__actions_read_results(relmq__db *db, const relmq__settings *s, relmq__seen_action *actions, size_t count);
+/** Stores the outcomes of the last week's newest actions, before the inbox forgets them. Also stops after about a
+ *  second. `clock_us` is the database's time. */
+void relmq__actions_follow(relmq__db *db, const relmq__settings *s, int64_t clock_us);
 
 #endif

@@ -11,6 +11,7 @@
 #include "base/fit.h"
 #include "base/utf8.h"
 #include "base/uuid.h"
+#include "db/list.h"
 #include "db/literal.h"
 #include "db/lock.h"
 #include "db/purger.h"
@@ -97,6 +98,19 @@ relmq_code relmq__action_give_up(relmq__db *db, uint64_t id, const char *who, ui
 	    " WHERE id = %llu AND state = %d AND (%s)",
 	    RELMQ__ACTION_FAILED, who, (unsigned long long) id, RELMQ__ACTION_RUNNING,
 	    relmq__lock_is_free(db, "run_lock", is_free));
+}
+
+relmq_code relmq__action_store_outcomes(relmq__db *db, uint64_t id, const relmq__buf *rows, relmq__error *err)
+{
+	relmq__buf sql = { 0 };
+	relmq__list_join(
+	    &sql, "UPDATE", rows, RELMQ__LIST_ID ", outcome INT", RELMQ__JOIN_BY_ID("message_action", "t"));
+	relmq__buf_addf(
+	    &sql, " SET t.outcome = j.outcome WHERE t.action_id = %llu AND t.outcome IS NULL", (unsigned long long) id);
+
+	relmq_code code = relmq__db_run(db, &sql, NULL, err);
+	relmq__buf_free(&sql);
+	return code;
 }
 
 static relmq_code insert_action(relmq__record *r, relmq__error *err)

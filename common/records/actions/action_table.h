@@ -21,6 +21,18 @@ typedef enum relmq__action_state {
 /* A running action has no result. Whoever writes one asks the action to stop. */
 #define RELMQ__SQL_NOT_STOPPED "result = ''"
 
+/* What became of a message that an action has sent again. The numbers are stored in the column `outcome`. */
+typedef enum relmq__action_outcome {
+	RELMQ__OUTCOME_UNKNOWN,
+	RELMQ__OUTCOME_SUCCEEDED,   /* it took effect; or the row left the outbox, or the saga ended */
+	RELMQ__OUTCOME_FAILED,      /* it is parked, abandoned or stuck again */
+	RELMQ__OUTCOME_DUPLICATE,   /* once_per has dropped it */
+	RELMQ__OUTCOME_DONE_BEFORE, /* another copy had finished its id, so no handler ran */
+	RELMQ__OUTCOME_LEFT,        /* a later action or a repair has taken it over */
+	RELMQ__OUTCOME_RETRYING,    /* never stored: it has failed, and relmq tries it again */
+	RELMQ__OUTCOMES
+} relmq__action_outcome;
+
 typedef struct relmq__seen_action {
 	uint64_t id;
 	relmq__action_kind kind;
@@ -34,7 +46,7 @@ typedef struct relmq__seen_action {
 	char what[1024];   /* which messages, and how, in words */
 	char result[1024]; /* why it failed, or what it left out; or "" */
 	struct {           /* what became of the action's messages; zero until admin/trace/actions/results.c fills it */
-		int64_t succeeded, failed;
+		int64_t of[RELMQ__OUTCOMES];
 		int64_t read_to; /* the last row of the record that was looked at; -1: no row is left */
 	} since;
 } relmq__seen_action;
@@ -49,6 +61,10 @@ typedef struct relmq__seen_action {
 /** Ends the action as FAILED if it was cut short, and else leaves it alone. */
 [[nodiscard]] relmq_code relmq__action_give_up(
     relmq__db *db, uint64_t id, const char *who, uint64_t *changed, relmq__error *err);
+/** Stores outcomes in the rows of the action's messages that have none. `rows` is a list (db/list.h) of a row's id and
+ *  its outcome. */
+[[nodiscard]] relmq_code relmq__action_store_outcomes(
+    relmq__db *db, uint64_t id, const relmq__buf *rows, relmq__error *err);
 /** Deletes some pages of the actions that ended more than `retention_ms` ago, with the rows of their messages. */
 [[nodiscard]] relmq_code relmq__actions_purge(relmq__db *db, int64_t retention_ms, relmq__error *err);
 

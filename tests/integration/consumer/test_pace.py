@@ -28,7 +28,7 @@ class Pace(Lists):
         headers = login | {"Sec-Fetch-Site": "same-origin", "Content-Type": "application/x-www-form-urlencoded"}
         answer = self.get("/act", "POST", urllib.parse.urlencode(form | {"why": "<new> prices"}), **headers)
         record = "/" + answer.getheader("Location")
-        self.until(lambda: ">done<" in self.get(record, **login).text)
+        self.until(lambda: f">{label.lower()}d<" in self.get(record, **login).text)
         # The server may answer with an inspection that began before the action.
         return self.until(lambda: f">{label}…" not in (text := self.get(page, **login).text) and text)
 

@@ -155,7 +155,7 @@ class Pause(Paused):
         self.relmq("queue", "pause", "work", "--why", "é" * 400)
         self.assertIn("did you mean work?", self.relmq("queue", "pause", "wrok", status=1))
         self.back_date(3)
-        self.assertIn("was paused 3d ago", self.relmq("queue", "pause", "work"))
+        self.assertIn("was told to pause 3d ago", self.relmq("queue", "pause", "work"))
         self.relmq("queue", "pause", status=2)
         self.relmq("queue", "resume", "work", "next", status=2)
         self.sql("UPDATE relmq_layout SET vhost = 'other'")

@@ -101,7 +101,7 @@ class Progress(Shop):
         self.relmq("setup")
         self.serve_actions(fail="action.result_rows=5")
         first = self.act("do=replay&all=1&queue=orders")
-        self.until_shown(first, "", "sent", "12 not known yet")
+        self.until_shown(first, "", "sent", "12 not known")
         self.sql("INSERT INTO message_outbox (routing_key, msg_id, payload) VALUES ('saga', 's1', '{}')")
         self.start("relmq-consumer")
         self.start("relmq-publisher")
@@ -112,3 +112,4 @@ class Progress(Shop):
                          "0 ended, 1 stuck")
         self.sql("DELETE FROM effects")
         self.until_shown(self.act("do=replay&all=1&queue=orders"), "good", "done", "12 took effect, 0 failed")
+        self.until_shown(first, "warn", "failed again", "0 took effect, 12 failed again")
