@@ -5,6 +5,6 @@ target_link_libraries(test_act PRIVATE PkgConfig::relmq_curl PkgConfig::relmq_mi
 add_dependencies(test_act relmq)
 add_dependencies(relmq_test_tools test_act)
 
-foreach(name record rows parked limit no_broker)
+foreach(name record rows parked limit no_broker results)
   relmq_python_test(integration.actions_${name} test_${name} SERVERS)
 endforeach()
