@@ -113,10 +113,11 @@ static relmq_code act(bool runs)
 	uint64_t items[100], id;
 	const json_t *list = json_object_get(request, "items");
 	relmq__action a = { RELMQ__ACT_REPLAY, "anna", text("why"), text("token"), text("seal"), items,
-		json_array_size(list), text("queue"), member("group"), text("search"), text("exchange"),
-		text("routing_key"), text("saga"), text("saga_id"), (int64_t) member("rate"), text("body"),
-		json_string_length(json_object_get(request, "body")), text("to_exchange"), text("to_routing_key"),
-		member("forced") != 0 };
+		json_array_size(list), text("queue"), member("group"), .search = text("search"),
+		.exchange = text("exchange"), .routing_key = text("routing_key"), .saga = text("saga"),
+		.saga_id = text("saga_id"), .rate = (int64_t) member("rate"), .body = text("body"),
+		.body_len = json_string_length(json_object_get(request, "body")), .to_exchange = text("to_exchange"),
+		.to_routing_key = text("to_routing_key"), .forced = member("forced") != 0 };
 	relmq__action_run *run;
 	for (size_t i = 0; i < a.item_count; i++)
 		items[i] = number(json_array_get(list, i));
