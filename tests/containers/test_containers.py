@@ -240,7 +240,7 @@ class Chart(Case):
         pods = self.start_pods()
         self.assertEqual(len(pods), 6)
         owner = re.compile(r"orders\.p\d .* on (container-\d+)")  # both consumers work
-        self.until(lambda: len(set(owner.findall(pods[0].execute("relmq", "status").stdout))) == 2)
+        self.until(lambda: len(set(owner.findall(pods[0].execute("relmq", "status", "--all").stdout))) == 2)
         shop = {"HOST": "mysql", "USER": "chart", "DATABASE": "chart", "PASSWORD": "p@ss/word: #1"}
         self.succeeds(Container(self, image("shop"), ["shop", "200", "1000"],
                                 {f"RELMQ_MYSQL_{key}": value for key, value in shop.items()}, {}))

@@ -11,7 +11,7 @@
 #include "program/program.h"
 
 typedef struct options {
-	bool json, only_problems;
+	bool json, all, only_problems;
 	bool names_problems;
 	bool with_failing;  /* no problem is named, or the one that a failing queue becomes */
 	int64_t max_age_ms; /* --max-age; -1: not given */
@@ -30,6 +30,7 @@ static int read_options(options *o, const relmq__args *a)
 {
 	*o = (options){
 		.json = relmq__args_has(a, "--json"),
+		.all = relmq__args_has(a, "--all"),
 		.only_problems = relmq__args_has(a, "--problems") || a->operand_count > 0,
 		.names_problems = a->operand_count > 0,
 		.with_failing = a->operand_count == 0,
@@ -47,6 +48,8 @@ static int read_options(options *o, const relmq__args *a)
 	if (o->history_ms > 0 && (o->only_problems || o->max_age_ms >= 0))
 		return relmq__program_misuse(
 		    "--history cannot be combined with --problems or --max-age, nor with a name");
+	if (o->all && (o->only_problems || o->history_ms > 0))
+		return relmq__program_misuse("--all cannot be combined with --problems or --history, nor with a name");
 	return RELMQ__EXIT_OK;
 }
 
@@ -135,12 +138,15 @@ static bool print(const options *o, const relmq__snapshot *s, const relmq__findi
 	if (o->only_problems && relmq__findings_have_problem(findings) && !fails_by_problem(o, findings))
 		(void) puts("note: these problems change no exit status, because they are newer than this file's"
 		            " \"defaults\" and are not known to stop or lose messages");
-	relmq__status_print_not_known(findings);
+	relmq__status_print_not_known(findings, s, !o->all && !o->only_problems);
 	if (o->only_problems)
 		return true;
 
 	print_acknowledged(&s->durability.unsafe);
-	relmq__status_print_state(s);
+	if (o->all)
+		relmq__status_print_state(s);
+	else
+		relmq__status_print_summary(s);
 	return true;
 }
 

@@ -64,25 +64,51 @@ static bool is_not_known_for(const relmq__finding *f, const char *reason)
 	return f->answer == RELMQ__NOT_KNOWN && f->hidden_by == NULL && strcmp(f->sentence, reason) == 0;
 }
 
-static void print_rules_with_reason(const relmq__findings *findings, const char *reason)
+static bool is_configured(const relmq__snapshot *s, const char *queue)
+{
+	for (const relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++)
+		if (strcmp(q->name, queue) == 0)
+			return true;
+	return false;
+}
+
+static bool is_not_known_of_all_queues(
+    const relmq__findings *findings, const relmq__snapshot *s, const char *name, const char *reason)
+{
+	enum { FEW = 3 };
+	size_t count = 0;
+	for (const relmq__finding *f = findings->items; f < findings->items + findings->count; f++)
+		if (f->name == name && is_not_known_for(f, reason) && is_configured(s, f->subject))
+			count++;
+	return count > FEW && count == s->queue_count;
+}
+
+static void print_rules_with_reason(
+    const relmq__findings *findings, const relmq__snapshot *s, bool in_short, const char *reason)
 {
 	const char *name = NULL;
+	bool said_all = false;
 
 	for (size_t i = 0; i < findings->count; i++) {
 		const relmq__finding *f = &findings->items[i];
 		if (!is_not_known_for(f, reason))
 			continue;
 
-		if (f->name != name)
+		if (f->name != name) {
 			(void) printf("%s%s", name == NULL ? "  " : ", ", f->name);
-		(void) printf("%s%s", f->subject[0] != '\0' ? " " : "", f->subject);
+			said_all = in_short && is_not_known_of_all_queues(findings, s, f->name, reason);
+			if (said_all)
+				(void) printf(" of all %zu queues", s->queue_count);
+		}
+		if (f->subject[0] != '\0' && !(said_all && is_configured(s, f->subject)))
+			(void) printf(" %s", f->subject);
 		name = f->name;
 	}
 
 	(void) printf("\n    %s\n", reason);
 }
 
-void relmq__status_print_not_known(const relmq__findings *findings)
+void relmq__status_print_not_known(const relmq__findings *findings, const relmq__snapshot *s, bool in_short)
 {
 	const char *heading = "not known\n";
 
@@ -96,7 +122,7 @@ void relmq__status_print_not_known(const relmq__findings *findings)
 
 		(void) fputs(heading, stdout);
 		heading = "";
-		print_rules_with_reason(findings, reason);
+		print_rules_with_reason(findings, s, in_short, reason);
 	}
 }
 
@@ -212,6 +238,17 @@ static void line_age(const char *name, int64_t us)
 	(void) printf("%s\n", us >= 0 ? " s" : "");
 }
 
+void relmq__status_print_relay(const relmq__snapshot *s, const relmq__seen_relay *relay)
+{
+	begin_line(relay->owner.text, relay->shards, "?");
+	(void) printf(" shards\n");
+	print_report(relay->report, s->clock_us);
+
+	const relmq__bottleneck_text ordering = relmq__ordering_say(s, relay);
+	if (ordering.text[0] != '\0')
+		relmq__cell_put(stdout, "    ", ordering.text, "\n");
+}
+
 static void print_outbox(const relmq__snapshot *s)
 {
 	(void) printf("outbox\n");
@@ -229,15 +266,8 @@ static void print_outbox(const relmq__snapshot *s)
 	}
 
 	line("alive", (int64_t) s->relays.count);
-	for (size_t i = 0; i < s->relays.count; i++) {
-		begin_line(s->relays.items[i].owner.text, s->relays.items[i].shards, "?");
-		(void) printf(" shards\n");
-		print_report(s->relays.items[i].report, s->clock_us);
-		const relmq__bottleneck_text ordering = relmq__ordering_say(s, &s->relays.items[i]);
-		if (ordering.text[0] != '\0')
-			relmq__cell_put(stdout, "    ", ordering.text, "\n");
-	}
-
+	for (size_t i = 0; i < s->relays.count; i++)
+		relmq__status_print_relay(s, &s->relays.items[i]);
 	line("shards without a relay", s->relays.free_shards);
 }
 
@@ -257,7 +287,7 @@ static void end_with_process(const char *lead, const relmq__process_report *p)
 	(void) printf("\n");
 }
 
-static void print_partitions(const relmq__seen_queue *q)
+static void print_partitions(const relmq__seen_queue *q, bool in_short)
 {
 	begin_queue(&q->work, q->ready);
 	if (q->consumers > 0)
@@ -267,7 +297,7 @@ static void print_partitions(const relmq__seen_queue *q)
 
 	for (unsigned i = 0; i < q->partition_count; i++) {
 		const relmq__seen_partition *p = &q->partitions[i];
-		if (!relmq__seen_partition_matters(q, i))
+		if (!relmq__seen_partition_matters(q, i) || (in_short && p->queue.ready == 0 && p->queue.consumers > 0))
 			continue;
 
 		begin_queue(&p->queue, p->queue.ready);
@@ -326,46 +356,61 @@ static void print_pause(const relmq__hand_pause *pause)
 	relmq__cell_put(stdout, "", pause->why, "\n");
 }
 
+void relmq__status_print_queue(const relmq__snapshot *s, const relmq__seen_queue *q, bool in_short)
+{
+	if (relmq__without_broker(s)) {
+		print_without_broker(q);
+		print_pause(relmq__seen_pause(q));
+		return;
+	}
+
+	if (relmq__seen_partitioned(q))
+		print_partitions(q, in_short);
+	else
+		print_broker_queue(&q->work, q->consumers - q->work.consumers);
+
+	print_pause(relmq__seen_pause(q));
+	if (!in_short || q->parking.ready != 0)
+		print_broker_queue(&q->parking, 0);
+
+	if (q->progress.deferred.count > 0 || (s->tables.known && !q->deferred.part.known)) {
+		begin_deferred("  in message_deferred", &q->deferred);
+		(void) printf("\n");
+	}
+
+	const relmq__amount parked = relmq__seen_parked(q);
+	if (parked.count > 0 || (s->tables.known && parked.count < 0)) {
+		begin_line("  in message_parked", parked.count, "not known");
+		(void) printf("%s%s\n", parked.cut ? " or more" : "", parked.count > 0 ? " parked" : "");
+	}
+}
+
 static void print_queues(const relmq__snapshot *s)
 {
 	(void) printf("queues%s\n", relmq__without_broker(s) ? " (in the database, without a broker)" : "");
 	if (s->queue_count == 0)
 		(void) printf("  not checked: the configuration names none in consumer.queues or dlx.queues\n");
 
-	for (const relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
-		if (relmq__without_broker(s)) {
-			print_without_broker(q);
-			print_pause(relmq__seen_pause(q));
-			continue;
-		}
+	for (const relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++)
+		relmq__status_print_queue(s, q, false);
+}
 
-		if (relmq__seen_partitioned(q))
-			print_partitions(q);
-		else
-			print_broker_queue(&q->work, q->consumers - q->work.consumers);
-
-		print_pause(relmq__seen_pause(q));
-		print_broker_queue(&q->parking, 0);
-
-		if (q->progress.deferred.count > 0) {
-			begin_deferred("  in message_deferred", &q->deferred);
-			(void) printf("\n");
-		}
-	}
+void relmq__status_print_audit_of(const relmq__snapshot *s, const relmq__seen_queue *q)
+{
+	relmq__cell_put(stdout, "  ", q->name, q->audit.service[0] != '\0' ? " at service " : "");
+	relmq__cell_put(stdout, "", q->audit.service, ": ");
+	relmq__cell_put(stdout, "", relmq__audit_say(s, q).text, "\n");
 }
 
 static void print_audit(const relmq__snapshot *s)
 {
 	const relmq__seen_queue *q;
 	(void) printf("audit\n");
-	for (size_t at = 0; (q = relmq__next_audited(s, &at)) != NULL;) {
-		relmq__cell_put(stdout, "  ", q->name, q->audit.service[0] != '\0' ? " at service " : "");
-		relmq__cell_put(stdout, "", q->audit.service, ": ");
-		relmq__cell_put(stdout, "", relmq__audit_say(s, q).text, "\n");
-	}
+	for (size_t at = 0; (q = relmq__next_audited(s, &at)) != NULL;)
+		relmq__status_print_audit_of(s, q);
 }
 
-static void print_outcomes(const relmq__report_counts *c)
+void relmq__status_print_outcomes(const relmq__report_counts *c)
 {
 	static const relmq_histogram none;
 	long long p99_ms = relmq__histogram_quantile_ms(&none, &c->latency, 0.99);
@@ -390,7 +435,7 @@ static void print_hint(const char *lead, relmq__bottleneck_text hint)
 		relmq__cell_put(stdout, lead, hint.text, "\n");
 }
 
-static void print_consumers_of(const relmq__snapshot *s, const relmq__queue_report *q)
+void relmq__status_print_consumers_of(const relmq__snapshot *s, const relmq__queue_report *q)
 {
 	char window[RELMQ__DURATION_SIZE];
 
@@ -416,10 +461,10 @@ static void print_consumers_of(const relmq__snapshot *s, const relmq__queue_repo
 	if (q->live > 0) {
 		relmq__duration_text(s->settings->alerts.window_ms, window);
 		(void) printf("    last %s: ", window);
-		print_outcomes(&q->sum.recent);
+		relmq__status_print_outcomes(&q->sum.recent);
 	}
 	(void) printf("    in all: ");
-	print_outcomes(&q->sum.total);
+	relmq__status_print_outcomes(&q->sum.total);
 
 	if (q->sum.failure.at_ms > 0) {
 		int64_t age_ms = s->clock_us / 1000 - q->sum.failure.at_ms;
@@ -440,22 +485,19 @@ static void print_consumers(const relmq__snapshot *s)
 	else if (s->consumers.queue_count == 0)
 		(void) printf("  none has reported\n");
 	for (size_t i = 0; s->reports.known && i < s->consumers.queue_count; i++)
-		print_consumers_of(s, &s->consumers.queues[i]);
+		relmq__status_print_consumers_of(s, &s->consumers.queues[i]);
 }
 
-static void print_sagas(const relmq__seen_kinds *kinds)
+void relmq__status_print_saga(const relmq__seen_kind *kind)
 {
-	for (size_t i = 0; kinds->part.known && i < kinds->count; i++) {
-		const int64_t *counts = kinds->items[i].counts;
-		relmq__cell_put(stdout, "saga ", kinds->items[i].name, "\n");
-		for (relmq__saga_state state = RELMQ__SAGA_RUNNING; state <= RELMQ__SAGA_STUCK; state++)
-			line(relmq__sagas_state_word(state), counts[state]);
-		line("done in the last hour", counts[RELMQ__SAGA_DONE]);
-		line("undone in the last hour", counts[RELMQ__SAGA_UNDONE]);
-	}
+	relmq__cell_put(stdout, "saga ", kind->name, "\n");
+	for (relmq__saga_state state = RELMQ__SAGA_RUNNING; state <= RELMQ__SAGA_STUCK; state++)
+		line(relmq__sagas_state_word(state), kind->counts[state]);
+	line("done in the last hour", kind->counts[RELMQ__SAGA_DONE]);
+	line("undone in the last hour", kind->counts[RELMQ__SAGA_UNDONE]);
 }
 
-static void print_check(const relmq__seen_check *c)
+void relmq__status_print_check(const relmq__seen_check *c)
 {
 	relmq__cell_put(stdout, "check ", c->settings->name, "\n");
 	if (!c->part.known) {
@@ -491,6 +533,26 @@ static void print_fallbacks(const relmq__fallbacks *all)
 	}
 }
 
+void relmq__status_print_process(const relmq__seen_process *p)
+{
+	begin_line(p->role, -1, relmq__seen_version(p));
+	if (p->pid > 0) {
+		(void) printf(", process %lld", (long long) p->pid);
+		relmq__cell_put(stdout, " on ", p->host, "");
+	}
+	print_amount((relmq__amount){ .count = p->log_dropped }, "log lines dropped");
+	(void) printf("\n");
+	print_fallbacks(&p->fallbacks);
+}
+
+void relmq__status_print_schema(const relmq__snapshot *s)
+{
+	if (s->schema.known && s->differences.additions >= 0 && s->differences.additions < relmq__additions.count) {
+		(void) printf("schema (relmq migrate applies the additions)\n");
+		line("additions missing", relmq__additions.count - s->differences.additions);
+	}
+}
+
 static void print_versions(const relmq__snapshot *s)
 {
 	(void) printf("versions\n");
@@ -499,22 +561,9 @@ static void print_versions(const relmq__snapshot *s)
 	if (!s->processes.part.known)
 		relmq__cell_put(stdout, "  there may be more: ", s->processes.part.why, "\n");
 
-	for (size_t i = 0; i < s->processes.count; i++) {
-		const relmq__seen_process *p = &s->processes.items[i];
-		begin_line(p->role, -1, relmq__seen_version(p));
-		if (p->pid > 0) {
-			(void) printf(", process %lld", (long long) p->pid);
-			relmq__cell_put(stdout, " on ", p->host, "");
-		}
-		print_amount((relmq__amount){ .count = p->log_dropped }, "log lines dropped");
-		(void) printf("\n");
-		print_fallbacks(&p->fallbacks);
-	}
-
-	if (s->schema.known && s->differences.additions >= 0 && s->differences.additions < relmq__additions.count) {
-		(void) printf("schema (relmq migrate applies the additions)\n");
-		line("additions missing", relmq__additions.count - s->differences.additions);
-	}
+	for (size_t i = 0; i < s->processes.count; i++)
+		relmq__status_print_process(&s->processes.items[i]);
+	relmq__status_print_schema(s);
 }
 
 void relmq__status_print_state(const relmq__snapshot *s)
@@ -544,8 +593,9 @@ void relmq__status_print_state(const relmq__snapshot *s)
 	line("waiting", s->counts.parked[0]);
 	line("replaying", s->counts.parked[1]);
 
-	print_sagas(&s->sagas);
+	for (size_t i = 0; s->sagas.part.known && i < s->sagas.count; i++)
+		relmq__status_print_saga(&s->sagas.items[i]);
 	for (size_t i = 0; i < s->check_count; i++)
-		print_check(&s->checks[i]);
+		relmq__status_print_check(&s->checks[i]);
 	print_versions(s);
 }

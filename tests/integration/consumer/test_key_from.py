@@ -54,13 +54,14 @@ class Stream:
         self.assertEqual(self.older_effects(changes(300)), 0)
         self.assertEqual(self.number("SELECT COUNT(*) FROM effects WHERE own_key = CONCAT(k, '')"), 600)
         self.until(lambda: self.reported(lambda report: report["total"]["done"]), 600)
-        self.assertEqual("come from an outbox" in self.status(), "rabbitmq" in self.servers)
+        self.assertEqual("come from an outbox" in self.status("--all"), "rabbitmq" in self.servers)
 
     def test_without_key_from_rows_do_and_status_says_why(self):
         self.use("")
         self.assertGreater(self.older_effects(changes(300)), 0)
         self.until(lambda: self.reported(lambda report: report["total"]["keyless"]), 600)
-        self.assertRegex(self.call("relmq", "status"), "order: 600 of 600 messages came without a key.* key_from")
+        self.assertRegex(self.status("--all"), "order: 600 of 600 messages came without a key.* key_from")
+        self.assertIn("messages can change places in changes;", self.status())
         self.serve()
         self.assertIn("key_from", self.get("/queue?name=changes").text)
 
@@ -219,13 +220,13 @@ class WithoutBroker(Stream, Case):
     def test_status_names_what_defeats_key_from(self):
         self.use("payload.k", on_retry="pass")
         self.start("relmq", "run")
-        self.until(lambda: "order: in spite of key_from" in self.status())
+        self.until(lambda: "order: in spite of key_from" in self.status("--all"))
         self.use("queue")
-        self.until(lambda: "order: outbox rows can change places" in self.status())
+        self.until(lambda: "order: outbox rows can change places" in self.status("--all"))
         self.use("payload.k")
-        self.assertNotIn("order:", self.status())
+        self.assertNotIn("order:", self.status("--all"))
         self.start("relmq-publisher")
-        self.until(lambda: "order: outbox rows can change places" in self.status())
+        self.until(lambda: "order: outbox rows can change places" in self.status("--all"))
 
     def test_a_consumer_records_key_from_again(self):
         self.use("payload.k")
@@ -252,7 +253,7 @@ class WithoutBroker(Stream, Case):
         self.write(changes(1))
         self.start("relmq-consumer")
         self.until_sql("SELECT COUNT(*) FROM effects WHERE own_key = CONCAT(k, '')", 6)
-        self.until(lambda: "order: 4 of 6 messages came without a key" in self.status())
+        self.until(lambda: "order: 4 of 6 messages came without a key" in self.status("--all"))
 
     @quick
     def test_try_and_check_config(self):

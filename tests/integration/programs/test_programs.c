@@ -214,7 +214,7 @@ Test(programs, a_wrong_password_of_the_broker)
 static void expect_status(const char *max_age, int status, const char *says)
 {
 	char *said;
-	char *args[] = { (char *) "status", (char *) "--max-age", (char *) max_age, NULL };
+	char *args[] = { (char *) "status", (char *) "--all", (char *) "--max-age", (char *) max_age, NULL };
 	int got = env_run(&e, &said, "relmq", args);
 	cr_expect_eq(got, status, "--max-age %s: exit status %d: %s", max_age, got, said);
 	cr_expect_not_null(strstr(said, says), "not %s: %s", says, said);
@@ -253,7 +253,7 @@ Test(programs, status_counts_no_longer_than_a_moment)
 static bool status_says(const char *what)
 {
 	char *said;
-	char *status[] = { (char *) "status", NULL };
+	char *status[] = { (char *) "status", (char *) "--all", NULL };
 	cr_assert_eq(env_run(&e, &said, "relmq", status), 0, "%s", said);
 	bool found = strstr(said, what) != NULL;
 	free(said);

@@ -61,7 +61,7 @@ def only_the_account_reads_the_configuration(server):
     expect(server.sh("sudo -u nobody find /etc/relmq -type f -readable"), "")
     expect(server.sh("sudo -u relmq find /etc/relmq -writable"), "")
     assert "sudo -u relmq" in server.sh("! sudo -u nobody relmq status")
-    assert "orders" in server.sh("sudo -u relmq relmq status", check=False)
+    assert "orders" in server.sh("sudo -u relmq relmq status --all", check=False)
     for pid in server.pids(DAEMONS).values():
         expect(server.sh(f"stat --format=%U /proc/{pid}"), "relmq")
 

@@ -139,7 +139,7 @@ class Results(Case):
         self.assertIn("relmq migrate", self.entries["check-late"]["reason"])
         self.assertEqual(set(self.status("--json")["checks"][0].values()), {"points", False, None})
         self.configure(checks=[])
-        self.assertNotRegex(self.status(), r"check\b")
+        self.assertNotRegex(self.status("--all"), r"check\b")
         self.check()
         self.configure(mysql={"port": self.dead_port})
         self.expect(NOT_KNOWN, NOT_KNOWN)

@@ -106,7 +106,7 @@ class Recovery(Orders):
         self.serve(fail="audit.lag_ms=400")
         self.until_sql(f"SELECT accounted_at > '{now}' FROM relmq_audit WHERE queue = 'orders'", 1)
         self.assertEqual(self.number("SELECT COUNT(*) FROM message_sought"), 0)  # none is lost
-        self.assertIn("orders: all accounted for", self.status())
+        self.assertIn("orders: all accounted for", self.status("--all"))
 
         self.call("relmq", "resend", "--queue", "orders", "--since", "1h", "--yes")
         self.assertEqual(self.sql("SELECT COUNT(*), SUM(status = 1) FROM message_outbox WHERE routing_key = 'orders'"),

@@ -124,7 +124,7 @@ class OtherPublishers(Orders):
         consumer = self.consumer()
         self.publish(1)
         self.until(lambda: self.counted("done"), 1)
-        self.assertNotIn("once_per", self.status() + consumer.log())
+        self.assertNotIn("once_per", self.status("--all") + consumer.log())
 
 
 class Costs(Orders):

@@ -73,7 +73,7 @@ class Together(Sagas):
         self.until_sql("SELECT COUNT(*) FROM message_outbox WHERE status = 0", 0)
         self.sql("UPDATE message_outbox SET created_at = NOW() - INTERVAL 50 MINUTE WHERE status = 4")
         self.assertEqual(self.timeouts(), 1)
-        self.assertIn("order.saga", self.call("relmq", "status", config=COORDINATOR))
+        self.assertIn("order.saga", self.call("relmq", "status", "--all", config=COORDINATOR))
         self.consumer(services("stock", "ship"))
         self.until_state("DONE")
 

@@ -96,7 +96,8 @@ class History(Case):
         seen = self.status()
         self.assertEqual((seen["outbox"]["sent"], seen["inbox"], seen["estimated"], seen["at_least"]),
                          (9999, {"done": 9999, "processing": 1}, [], []))
-        self.assertRegex(self.call("relmq", "status"), r"sent +9999\n(?s:.*)done +9999\n +processing +1\n")
+        self.assertRegex(self.call("relmq", "status", "--all"),
+                         r"sent +9999\n(?s:.*)done +9999\n +processing +1\n")
         self.assertEqual(self.metrics()['outbox_rows_estimated{state="sent"}'], 0)
 
         self.keep(50_001, "more")
@@ -109,6 +110,6 @@ class History(Case):
         self.assertEqual((seen["outbox"]["pending"], seen["inbox"]["processing"]), (10_000, 2))
         for estimate in seen["outbox"]["sent"], seen["inbox"]["done"], self.metrics()['outbox_rows{state="sent"}']:
             self.assertAlmostEqual(estimate, 60_000, delta=18_000)
-        self.assertRegex(self.call("relmq", "status"),
+        self.assertRegex(self.call("relmq", "status", "--all"),
                          r"sent +about \d+\n(?s:.*)done +about \d+\n +processing +at least 2\n")
         self.assertEqual(self.metrics()['outbox_rows_estimated{state="sent"}'], 1)

@@ -158,7 +158,7 @@ Test(problems, a_read_only_database_does_not_look_like_dead_relays)
 	EVENTUALLY(SOON_MS, env_number(&e, "SELECT COUNT(*) FROM outbox_relay WHERE expires_at > NOW(6)") == 0);
 	expect_answer("no-relay", NOT_KNOWN);
 	problem_says("hidden_by=database-read-only");
-	expect_status(NULL, 0, "alive                       not known");
+	expect_status(NULL, 0, "relays     not known");
 	expect_status("--json", 0, "\"relays_known\":false");
 	set_read_only(false);
 	problem_ends(&e, "database-read-only", "");

@@ -36,7 +36,7 @@ class Versions(Case):
                    "serve": self.start("relmq", "serve")}
         self.until_sql("SELECT COUNT(*) FROM relmq_consumer", "2")
         self.until(self.processes, [(role, self.version, process.pid) for role, process in running.items()])
-        self.assertRegex(self.call("relmq", "status"),
+        self.assertRegex(self.call("relmq", "status", "--all"),
                          rf"\n  serve +{self.version}, process {running['serve'].pid} on {socket.gethostname()}\n")
         self.stop(*running.values())
         self.assertEqual(self.processes(), [])

@@ -63,7 +63,7 @@ class WithoutBroker(Tools):
     def test_a_healthy_installation_has_an_answer_to_every_rule(self):
         status = self.status()
         self.assertEqual((status["problems"], status["not_known"]), ([], []))
-        self.assertNotRegex(self.relmq("status"), OF_RABBITMQ)
+        self.assertNotRegex(self.relmq("status", "--all"), OF_RABBITMQ)
         self.relmq("trace", "nobody", status=1)
         self.serve()
         self.assertEqual(json.loads(self.get("/health").text)["stands_still"], False)

@@ -191,7 +191,7 @@ class Company(Case):
         self.loyalty.until_sql("SELECT COUNT(*), COUNT(DISTINCT n) FROM points", f"{points} {points}")
 
     def audited(self):
-        said = self.gateway.relmq("status", status=(0, 1))
+        said = self.gateway.relmq("status", "--all", status=(0, 1))
         return " ".join(sorted(re.findall(r"(\w+\.payments).*: all accounted for", said))) or said
 
     def test_the_printed_scripts_are_all_that_it_needs(self):

@@ -131,7 +131,7 @@ class Declared(Shared):
         self.config["consumer"] |= {"prefetch": 2}
         self.assertIn("verified", self.setup())
         consumers = [self.daemon("relmq-consumer") for _ in range(2)]
-        self.until(lambda: self.relmq("status").count("2 consuming"), 1)
+        self.until(lambda: self.relmq("status", "--all").count("2 consuming"), 1)
         self.send(range(40), key="'one'")
         self.until(lambda: [p["report"]["total"]["done"] > 0 for p in self.status()["consumers"]], [True, True])
         self.until(self.done, 40)
@@ -166,7 +166,8 @@ class Running(Shared):
         self.until(lambda: self.seen()["partitions"]["router"] is not None)
         pids = {consumer.pid for consumer in consumers}
         self.until(lambda: all((p["consumer"] or {}).get("pid") in pids for p in self.seen()["partitions"]["queues"]))
-        self.assertRegex(self.relmq("status"), rf"{self.queue} +0 ready, 2 consumers, 3 partitions, routed by process "
+        self.assertRegex(self.relmq("status", "--all"),
+                         rf"{self.queue} +0 ready, 2 consumers, 3 partitions, routed by process "
                          rf"\d+ on .*(\n  {self.queue}\.p\d +0 ready, process \d+ on .*){{3}}\n  {self.queue}\.parked")
         self.assertRegex(self.web()[0], r"<b>p2</b> 0 ready<small> · process \d+ on ")
 
@@ -261,7 +262,7 @@ class Running(Shared):
         self.pace(0)
         self.until_layout(1)
         self.until_no_problem("resize-stuck")
-        self.assertNotIn(f"{self.queue}.p0", self.relmq("status"))
+        self.assertNotIn(f"{self.queue}.p0", self.relmq("status", "--all"))
 
     def test_a_consumer_that_writes_no_report(self):
         self.setup()

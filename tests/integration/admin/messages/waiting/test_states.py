@@ -78,7 +78,8 @@ class States(Case):
         self.serve()
         shown = re.findall(r"([a-z.\d-]+)</a><small><span class='tone \w*'>(\w+)", self.get("/waiting").text)
         self.assertEqual(dict(shown), states)
-        counted, text, metrics, overview = self.counted(), self.call("relmq", "status"), self.metrics(), self.get("/")
+        counted, text = self.counted(), self.call("relmq", "status", "--all")
+        metrics, overview = self.metrics(), self.get("/")
         for name in CASES:
             expected = Counter(state for msg_id, state in states.items() if msg_id.startswith(f"{name}."))
             answers = {
