@@ -15,12 +15,20 @@ static void open_locale(void)
 	utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t) 0);
 }
 
+/* Such a character is invisible, as one that changes the direction of text, and a stand-in would not tell which. */
+static bool is_escaped_in_cell(const char *character, size_t n)
+{
+	return n > 1 && !relmq__utf8_plain(character, n);
+}
+
 /* The columns that a character of `n` bytes takes. One that is not printed takes that of its stand-in. */
 static int columns_of(const char *character, size_t n)
 {
 	static pthread_once_t once = PTHREAD_ONCE_INIT;
-	if (n <= 1 || !relmq__utf8_plain(character, n))
+	if (n <= 1)
 		return 1;
+	if (is_escaped_in_cell(character, n))
+		return (int) (n * strlen("\\xNN"));
 
 	wchar_t wide = 0;
 	(void) pthread_once(&once, open_locale);
@@ -53,7 +61,9 @@ static size_t print_cut(FILE *out, const char *text, size_t len, int width, int 
 		if (columns > width - *used)
 			break;
 
-		if (!relmq__utf8_plain(text + i, n))
+		if (is_escaped_in_cell(text + i, n))
+			relmq__cell_print_whole(out, text + i, n);
+		else if (!relmq__utf8_plain(text + i, n))
 			(void) putc(n == 0 ? '?' : '.', out);
 		else
 			(void) fwrite(text + i, 1, n, out);

@@ -11,8 +11,8 @@ enum { RELMQ__AGE_SIZE = 24 };
 
 /** The columns of a terminal that the text takes as a cell: two for a Chinese character, none for an accent. */
 int relmq__cell_width(const char *text, size_t len);
-/** Prints a table cell, cut or padded to `width` columns. An unprintable character becomes '.', and a byte that is
- *  not UTF-8 becomes '?'. */
+/** Prints a table cell, cut or padded to `width` columns. A control character of ASCII becomes '.', any other
+ *  unprintable character \xNN for each byte, and a byte that is not UTF-8 becomes '?'. */
 void relmq__cell_print(FILE *out, const char *text, size_t len, int width);
 /** Prints the last cell of a line and the newline. The cell is not padded; "..." marks a cut. */
 void relmq__cell_print_last(FILE *out, const char *text, size_t len, int width);

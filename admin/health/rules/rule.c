@@ -24,13 +24,26 @@ static char *printable_copy(const char *text)
 	return copy;
 }
 
-/* A printable copy of a sentence or a command, in which `complete` has named the configuration. */
+/* A printable copy of a sentence or a command, in which `complete` has named the configuration. An invisible character
+ * beyond ASCII, such as one that changes the direction of text, becomes an escape. */
 static char *proposal_copy(void (*complete)(relmq__buf *, const char *), const char *text)
 {
-	relmq__buf whole = { 0 };
+	relmq__buf whole = { 0 }, escaped = { 0 };
 	complete(&whole, text);
-	char *copy = whole.failed ? NULL : printable_copy(relmq__buf_text(&whole));
+
+	for (size_t at = 0; at < whole.len;) {
+		const size_t width = relmq__utf8_width(whole.data + at, whole.len - at);
+		if (width <= 1 || relmq__utf8_plain(whole.data + at, width)) {
+			relmq__buf_add(&escaped, whole.data + at++, 1);
+			continue;
+		}
+		for (const size_t end = at + width; at < end; at++)
+			relmq__buf_addf(&escaped, "\\x%02x", (unsigned char) whole.data[at]);
+	}
+
+	char *copy = whole.failed || escaped.failed ? NULL : printable_copy(relmq__buf_text(&escaped));
 	relmq__buf_free(&whole);
+	relmq__buf_free(&escaped);
 	return copy;
 }
 

@@ -11,7 +11,7 @@
 #include "base/utf8.h"
 #include "program/proposal.h"
 
-static void add_text(relmq__buf *out, const char *text, size_t len)
+static void add_escaped(relmq__buf *out, const char *text, size_t len)
 {
 	for (size_t at = 0, width; at < len; at += width) {
 		width = relmq__utf8_width(text + at, len - at);
@@ -24,6 +24,83 @@ static void add_text(relmq__buf *out, const char *text, size_t len)
 			relmq__buf_add(out, text + at, width);
 		}
 	}
+}
+
+/* The number of the character at `text`; 0 if it is malformed. */
+static uint32_t point_at(const char *text, size_t width)
+{
+	if (width <= 1)
+		return width == 1 ? (unsigned char) text[0] : 0;
+
+	uint32_t point = (unsigned char) text[0] & (0xffU >> (width + 1));
+	for (size_t i = 1; i < width; i++)
+		point = point << 6 | ((unsigned char) text[i] & 0x3fU);
+	return point;
+}
+
+/* The blocks that Unicode keeps for scripts from right to left, without the mark U+061C, which is escaped. */
+static bool is_right_to_left(uint32_t c)
+{
+	return (c >= 0x590 && c <= 0x8ff && c != 0x61c) || (c >= 0xfb1d && c <= 0xfdff) ||
+	    (c >= 0xfe70 && c <= 0xfefe) || (c >= 0x10800 && c <= 0x10fff) || (c >= 0x1e800 && c <= 0x1efff);
+}
+
+/* What may stand inside one phrase. Quotes, commas, colons and the like may part two values, so they end it. */
+static bool joins_words(uint32_t c)
+{
+	return (c >= '0' && c <= '9') || c == ' ' || c == '-' || c == '_' || c == 0xa0 || c == 0x200c || c == 0x200d;
+}
+
+/* The bytes of the phrase from right to left with which `text` begins; 0 if it begins with another character. */
+static size_t phrase_length(const char *text, size_t len)
+{
+	size_t end = 0;
+	for (size_t at = 0, width; at < len; at += width) {
+		width = relmq__utf8_width(text + at, len - at);
+		const uint32_t c = point_at(text + at, width);
+		if (is_right_to_left(c))
+			end = at + width;
+		else if (end == 0 || !joins_words(c))
+			break;
+	}
+	return end;
+}
+
+/* Would a tag be markup at the end of `out`? It would be text in an attribute, in the title and in a field. */
+static bool takes_tags(const relmq__buf *out)
+{
+	const char *tag = out->len > 0 ? memrchr(out->data, '<', out->len) : NULL;
+	if (tag == NULL)
+		return true;
+	return strchr(tag, '>') != NULL && strncmp(tag, "<title", strlen("<title")) != 0 &&
+	    strncmp(tag, "<textarea", strlen("<textarea")) != 0;
+}
+
+/* A browser moves the numbers, signs and other such phrases beside a phrase from right to left. <bdi> prevents that,
+ * and adds no character to what is copied. It goes around each phrase, and not around the whole text, because a
+ * sentence, a command or a payload has several values. */
+static void add_text(relmq__buf *out, const char *text, size_t len)
+{
+	size_t from = 0;
+	for (size_t at = 0; at < len;) {
+		const size_t phrase = phrase_length(text + at, len - at);
+		if (phrase == 0) {
+			at++;
+			continue;
+		}
+		if (from == 0 && !takes_tags(out))
+			break;
+
+		add_escaped(out, text + from, at - from);
+		relmq__buf_adds(out, "<bdi>");
+		add_escaped(out, text + at, phrase);
+		relmq__buf_adds(out, "</bdi>");
+		at += phrase;
+		from = at;
+	}
+
+	if (from < len)
+		add_escaped(out, text + from, len - from);
 }
 
 void relmq__html_format(relmq__buf *out, const char *markup, ...)

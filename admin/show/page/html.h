@@ -8,7 +8,8 @@
 #include "base/buf.h"
 
 /** Appends markup, which must be a literal. Knows %s, %.*s (exactly that many bytes) and %d; any other conversion fails
- *  the buffer. Strings are safe in an element and in a quoted attribute. Unprintable bytes appear as \xNN. */
+ *  the buffer. Strings are safe in an element and in a quoted attribute. Unprintable bytes appear as \xNN,
+ *  and text from right to left does not move its neighbours. */
 #define RELMQ__HTML(out, ...) relmq__html_format(out, "" __VA_ARGS__)
 void relmq__html_format(relmq__buf *out, const char *markup, ...) __attribute__((format(printf, 2, 3)));
 

@@ -46,6 +46,23 @@ Test(cell, nothing_acts_on_the_terminal)
 	cr_expect_str_eq(printed(WHOLE, "\u202e\xc2\x85", 5, 0), "\\xe2\\x80\\xae\\xc2\\x85");
 }
 
+Test(cell, a_character_that_changes_the_direction_is_an_escape)
+{
+	static const char *const marks[] = { "\u061c", "\u200e", "\u200f", "\u202a", "\u202b", "\u202c", "\u202d",
+		"\u202e", "\u2066", "\u2067", "\u2068", "\u2069" };
+	for (size_t i = 0; i < sizeof(marks) / sizeof(marks[0]); i++) {
+		char escape[16] = "";
+		const size_t len = strlen(marks[i]);
+		for (size_t at = 0; at < len; at++)
+			(void) snprintf(escape + 4 * at, 5, "\\x%02x", (unsigned char) marks[i][at]);
+
+		cr_expect_str_eq(printed(WHOLE, marks[i], len, 0), escape);
+		cr_expect_str_eq(printed(CELL, marks[i], len, 4 * (int) len), escape);
+		cr_expect_not(relmq__cell_is_text(marks[i], len));
+	}
+	cr_expect_str_eq(printed(LAST, "a\u202e", 4, 5), "a...\n");
+}
+
 Test(cell, a_body_is_text_or_hex)
 {
 	cr_expect(relmq__cell_is_text("a\n\tb\u00e9", 6));

@@ -7,7 +7,7 @@ if(NOT RELMQ_SANITIZE) # a browser takes too long to run three times
   relmq_python_test(integration.page test_page SERVERS TIMEOUT 1500)
   relmq_python_test(integration.page_actions test_actions SERVERS TIMEOUT 1500)
   relmq_python_test(integration.page_services test_services SERVERS)
-  foreach(name edits filters trace stale)
+  foreach(name direction edits filters stale trace)
     if(EXISTS ${CMAKE_CURRENT_LIST_DIR}/test_${name}.py)
       relmq_python_test(integration.page_${name} test_${name} SERVERS)
     endif()
