@@ -3,26 +3,30 @@
 "use strict";
 
 const ANSWER_MS = 15000;
+const LATE_MS = 10000; // an update that is overdue for this long leaves the page stale, whatever the cause
 const main = document.querySelector("main");
 const notice = document.getElementById("notice");
 let timer = 0, asking = false, pressed = false;
-
-// Nothing moves under a form that is being filled in, a selected text, or a click that has begun.
-function inUse() {
-  const filledIn = field => field === document.activeElement || field.value !== field.defaultValue
-    || field.checked !== field.defaultChecked;
-  return pressed || !getSelection().isCollapsed || [...main.querySelectorAll("input, textarea")].some(filledIn);
-}
+let updatedAt = Date.now(); // unlike performance.now(), this clock also runs while the device sleeps
 
 // Not `node.id`: for a form with a field named "id", that is the field.
 const idOf = node => node.getAttribute?.("id");
 
-// Elements stay where they can, so the focus, the scroll position and what was unfolded stay too.
+// Replaces only the part that differs, so a selection in the rest of the text stays.
+function updateText(node, text) {
+  const old = node.data, most = Math.min(old.length, text.length);
+  let head = 0, tail = 0;
+  while (head < most && old[head] === text[head]) head++;
+  while (head + tail < most && old.at(-1 - tail) === text.at(-1 - tail)) tail++;
+  node.replaceData(head, old.length - head - tail, text.slice(head, text.length - tail));
+}
+
+// Elements stay where they can, so the focus, typed text, the scroll position and what was unfolded stay too.
 function update(old, fresh) {
   if (old.nodeName !== fresh.nodeName || idOf(old) !== idOf(fresh)) {
     old.replaceWith(fresh);
   } else if (old.nodeType !== Node.ELEMENT_NODE) {
-    if (old.nodeValue !== fresh.nodeValue) old.nodeValue = fresh.nodeValue;
+    if (old.data !== fresh.data) updateText(old, fresh.data);
   } else if (!old.isEqualNode(fresh)) {
     for (const name of old.getAttributeNames()) {
       if (name !== "open" && !fresh.hasAttribute(name)) old.removeAttribute(name);
@@ -34,10 +38,33 @@ function update(old, fresh) {
   }
 }
 
-function say(state, text) {
-  if (notice.className === state) return;
+// A selection never comes to hold another text than was chosen: it follows its command, or it ends.
+function show(page) {
+  const selection = getSelection(), chosen = selection.toString();
+  update(main, page.querySelector("main"));
+  if (selection.toString() !== chosen) {
+    const command = [...main.querySelectorAll(".command")].find(code => code.textContent === chosen);
+    if (command) selection.selectAllChildren(command);
+    else selection.removeAllRanges();
+  }
+
+  const fresh = page.getElementById("notice");
+  say(fresh.className, fresh.textContent, page.title);
+  updatedAt = Date.now();
+}
+
+function say(state, text, title) {
+  document.title = state === "stale" ? "Out of date · relmq" : title;
   notice.className = state;
-  notice.textContent = text;
+  if (notice.textContent !== text) notice.textContent = text; // a screen reader repeats each change
+}
+
+// Does not depend on a request's end, so it also covers a server that hangs, and a tab that was hidden.
+function checkAge() {
+  if (notice.className !== "stale" && Date.now() - updatedAt > 1000 * main.dataset.seconds + LATE_MS) {
+    const time = new Date(updatedAt).toISOString().slice(11, 19);
+    say("stale", `This page is out of date: its last update was at ${time} UTC`);
+  }
 }
 
 async function ask() {
@@ -49,20 +76,14 @@ async function ask() {
 }
 
 async function refresh() {
+  checkAge();
   if (asking || document.hidden) return;
   clearTimeout(timer);
   asking = true;
   try {
     const page = await ask();
-    document.title = page.title;
-    if (inUse()) {
-      say("waits", "Not updated while you type or select");
-    } else {
-      update(main, page.querySelector("main"));
-      say("", "");
-    }
+    if (!pressed) show(page); // nothing moves under a click that has begun
   } catch {
-    document.title = "No answer · relmq";
     say("stale", "relmq serve does not answer, so this page is out of date");
   }
   asking = false;
@@ -72,4 +93,7 @@ async function refresh() {
 addEventListener("pointerdown", event => pressed = event.button === 0);
 for (const end of ["pointerup", "pointercancel", "blur"]) addEventListener(end, () => pressed = false);
 document.addEventListener("visibilitychange", refresh);
+document.body.classList.add("live");
+say(notice.className, notice.textContent, document.title);
+setInterval(checkAge, 1000);
 timer = setTimeout(refresh, 1000 * main.dataset.seconds);

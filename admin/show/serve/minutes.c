@@ -7,13 +7,14 @@
 
 #include "admin/show/page/view.h"
 #include "base/error.h"
+#include "base/failpoint.h"
 #include "base/minmax.h"
 #include "db/literal.h"
 #include "db/purger.h"
 
-enum { MINUTE_MS = 60000 };
+#define MINUTE_MS ((int64_t) RELMQ_FAIL_NUMBER("serve.minute_ms", 60000))
 
-#define COLUMNS "queue, minute, taken_ms, ready, parked, done, retried, latency_ms"
+#define COLUMNS   "queue, minute, taken_ms, ready, parked, done, retried, latency_ms"
 
 typedef struct stored {
 	int64_t minute, taken_ms;
@@ -25,8 +26,99 @@ int64_t relmq__minute_of(const relmq__snapshot *s)
 	return s->clock_us / 1000 / MINUTE_MS;
 }
 
-static void add_row(relmq__buf *sql, const relmq__snapshot *s, const char *queue, relmq__minute m)
+/* --- who has counted ------------------------------------------------------------------------- */
+
+/* A total is a sum of the counts that programs report, each since its own start. So the difference of two totals is a
+ * minute's work only if no program has brought older work into the sum, as one does that returns after an outage. */
+
+typedef struct counter_name {
+	char text[RELMQ__UUID_SIZE + RELMQ__REPORT_NAME_SIZE];
+} counter_name;
+
+static counter_name name_of(const relmq__process_report *p)
 {
+	counter_name name;
+	(void) snprintf(name.text, sizeof(name.text), "%s %s", p->id, p->queue);
+	return name;
+}
+
+/* A name that is left out for lack of memory only makes a gap. */
+static void remember(relmq__minute_writer *w, const relmq__snapshot *s)
+{
+	relmq__minute_writer_free(w);
+	*w = (relmq__minute_writer){ relmq__minute_of(s), s->clock_us / 1000, json_object(), json_object() };
+
+	for (const relmq__seen_relay *r = s->relays.items; r < s->relays.items + s->relays.count; r++)
+		(void) json_object_set_new_nocheck(w->relays, r->owner.text, json_true());
+
+	for (size_t i = 0; i < s->consumers.process_count; i++)
+		if (s->consumers.processes[i].live)
+			(void) json_object_set_new_nocheck(
+			    w->consumers, name_of(&s->consumers.processes[i]).text, json_true());
+}
+
+void relmq__minute_writer_free(relmq__minute_writer *w)
+{
+	json_decref(w->relays);
+	json_decref(w->consumers);
+}
+
+/* The outbox's total has only the live relays, so one that leaves spoils it too. */
+static bool relays_have_changed(const relmq__minute_writer *w, const relmq__snapshot *s)
+{
+	for (const relmq__seen_relay *r = s->relays.items; r < s->relays.items + s->relays.count; r++)
+		if (json_object_get(w->relays, r->owner.text) == NULL)
+			return true;
+	return s->relays.count != json_object_size(w->relays);
+}
+
+/* A queue's total keeps the counts of ended consumers, and one that has just started has no older work. */
+static bool a_consumer_has_returned(const relmq__minute_writer *w, const relmq__snapshot *s, const char *queue)
+{
+	for (size_t i = 0; i < s->consumers.process_count; i++) {
+		const relmq__process_report *p = &s->consumers.processes[i];
+		if (p->live && strcmp(p->queue, queue) == 0 && p->report.started_at_ms < w->taken_ms &&
+		    json_object_get(w->consumers, name_of(p).text) == NULL)
+			return true;
+	}
+	return false;
+}
+
+/* Takes the totals out of the minute's rows that must give no rate. Another instance may have written those rows, and
+ * may have looked too late in the minute before to see the change. */
+static relmq_code erase_spoilt_totals(
+    const relmq__minute_writer *w, relmq__db *db, const relmq__snapshot *s, relmq__error *err)
+{
+	relmq__buf sql = { 0 };
+	const char *comma = "";
+	relmq__buf_addf(&sql, "UPDATE relmq_minute SET done = NULL, retried = NULL WHERE minute = %lld AND queue IN (",
+	    (long long) relmq__minute_of(s));
+
+	if (relays_have_changed(w, s)) {
+		relmq__sql_bytes(&sql, RELMQ__MINUTES_OUTBOX, 0);
+		comma = ", ";
+	}
+	for (const relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
+		if (!a_consumer_has_returned(w, s, q->name))
+			continue;
+		relmq__buf_adds(&sql, comma);
+		relmq__sql_bytes(&sql, q->name, strlen(q->name));
+		comma = ", ";
+	}
+	relmq__buf_adds(&sql, ")");
+
+	relmq_code code = comma[0] != '\0' ? relmq__db_run(db, &sql, NULL, err) : RELMQ_OK;
+	relmq__buf_free(&sql);
+	return code;
+}
+
+/* --- writing --------------------------------------------------------------------------------- */
+
+static void add_row(relmq__buf *sql, const relmq__snapshot *s, const char *queue, relmq__minute m, bool has_totals)
+{
+	if (!has_totals)
+		m.done = m.retried = -1;
+
 	const int64_t values[] = { relmq__minute_of(s), s->clock_us / 1000, m.ready, m.parked, m.done, m.retried,
 		m.latency_ms };
 
@@ -40,33 +132,51 @@ static void add_row(relmq__buf *sql, const relmq__snapshot *s, const char *queue
 	relmq__buf_adds(sql, ")");
 }
 
-relmq_code relmq__minutes_write(relmq__db *db, const relmq__snapshot *s, relmq__error *err)
+relmq_code relmq__minutes_write(relmq__minute_writer *w, relmq__db *db, const relmq__snapshot *s, relmq__error *err)
 {
-	relmq__buf sql = { 0 };
-	relmq__buf_adds(&sql, "INSERT INTO relmq_minute (" COLUMNS ") VALUES ");
-	add_row(&sql, s, RELMQ__MINUTES_OUTBOX, relmq__figures_of_outbox(s));
-	for (size_t i = 0; i < s->queue_count; i++) {
-		relmq__buf_adds(&sql, ", ");
-		add_row(&sql, s, s->queues[i].name, relmq__figures_of_queue(s, &s->queues[i]));
-	}
-	relmq__buf_adds(&sql, " ON DUPLICATE KEY UPDATE minute = minute");
-
-	relmq_code code = relmq__db_run(db, &sql, NULL, err);
-	relmq__buf_free(&sql);
+	/* Without a look of its own at the minute before, this instance cannot tell who is in that minute's totals. */
+	const int64_t before = relmq__minute_of(s) - 1;
+	const bool follows = w->minute == before;
+	int64_t foreign_rows = 0;
+	relmq_code code = RELMQ_OK;
+	if (!follows)
+		code = relmq__db_number(db, 0, &foreign_rows, err,
+		    "SELECT COUNT(*) FROM relmq_minute WHERE minute = %lld", (long long) before);
 	if (code != RELMQ_OK)
 		return code;
 
+	relmq__buf sql = { 0 };
+	relmq__buf_adds(&sql, "INSERT INTO relmq_minute (" COLUMNS ") VALUES ");
+	add_row(&sql, s, RELMQ__MINUTES_OUTBOX, relmq__figures_of_outbox(s),
+	    follows ? !relays_have_changed(w, s) : foreign_rows == 0);
+	for (const relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
+		relmq__buf_adds(&sql, ", ");
+		add_row(&sql, s, q->name, relmq__figures_of_queue(s, q),
+		    follows ? !a_consumer_has_returned(w, s, q->name) : foreign_rows == 0);
+	}
+	relmq__buf_adds(&sql, " ON DUPLICATE KEY UPDATE minute = minute");
+
+	code = relmq__db_run(db, &sql, NULL, err);
+	relmq__buf_free(&sql);
+	if (code == RELMQ_OK && follows)
+		code = erase_spoilt_totals(w, db, s, err);
+	if (code != RELMQ_OK)
+		return code;
+
+	remember(w, s);
 	return relmq__db_in_pages(db, RELMQ__PAGES_SOME, err,
 	    "DELETE FROM relmq_minute WHERE minute < %lld ORDER BY minute, queue",
 	    (long long) (relmq__minute_of(s) - s->settings->serve.retention_ms / MINUTE_MS));
 }
+
+/* --- reading --------------------------------------------------------------------------------- */
 
 static int64_t number(const char *cell)
 {
 	return cell != NULL ? strtoll(cell, NULL, 10) : -1;
 }
 
-/* The rate between two running totals; -1: not known. The outbox's total falls when a relay ends, so that minute has no
+/* The rate between two running totals; -1: not known. A total that has fallen, as after a restore, gives no
  * rate. A span of less than a minute, as after a start, is not scaled up: that would show more than was done. */
 static int64_t per_minute(int64_t before, int64_t now, int64_t span_ms)
 {

@@ -10,8 +10,19 @@
 
 /** The minute of a snapshot, counted from 1970. */
 int64_t relmq__minute_of(const relmq__snapshot *s);
-/** Writes the rows of the snapshot's minute that no other instance has written, and deletes expired rows. */
-[[nodiscard]] relmq_code relmq__minutes_write(relmq__db *db, const relmq__snapshot *s, relmq__error *err);
+
+/** What an instance saw when it last wrote. Starts as zeros. */
+typedef struct relmq__minute_writer {
+	int64_t minute, taken_ms;
+	json_t *relays, *consumers; /* objects, whose keys name the programs that were live */
+} relmq__minute_writer;
+
+/** Writes the rows of the snapshot's minute that no other instance has written, and deletes expired rows. A total that
+ *  cannot be compared with that of the minute before is written as not known. */
+[[nodiscard]] relmq_code relmq__minutes_write(
+    relmq__minute_writer *w, relmq__db *db, const relmq__snapshot *s, relmq__error *err);
+void relmq__minute_writer_free(relmq__minute_writer *w);
+
 /** One series for the outbox, then one for each queue of the snapshot. The caller frees *series. */
 [[nodiscard]] relmq_code relmq__minutes_read(
     relmq__db *db, const relmq__snapshot *s, relmq__time_series **series, size_t *count, relmq__error *err);

@@ -31,7 +31,7 @@ static atomic_bool stopping;
 typedef struct watcher {
 	relmq__inspector *inspector;
 	relmq__alerts *alerts;
-	int64_t written_minute;
+	relmq__minute_writer minutes;
 	bool cannot_write, cannot_purge, cannot_count, cannot_audit; /* each failure is logged only once */
 	relmq__error refusal; /* the right that the account lacked at the start; read after the thread has ended */
 } watcher;
@@ -49,18 +49,16 @@ static void purge_actions(watcher *w, relmq__db *db, int64_t retention_ms)
 
 static void write_minute(watcher *w, const relmq__snapshot *s)
 {
-	if (!s->tables.known || s->read_only || relmq__minute_of(s) == w->written_minute)
+	if (!s->tables.known || s->read_only || relmq__minute_of(s) == w->minutes.minute)
 		return;
 
 	relmq__db db;
 	relmq__error err = {};
 	relmq_code code = relmq__db_open_any(&db, &s->settings->mysql, LOCK_WAIT_S, true, &err);
 	if (code == RELMQ_OK)
-		code = relmq__minutes_write(&db, s, &err);
+		code = relmq__minutes_write(&w->minutes, &db, s, &err);
 
-	if (code == RELMQ_OK)
-		w->written_minute = relmq__minute_of(s);
-	else if (!w->cannot_write)
+	if (code != RELMQ_OK && !w->cannot_write)
 		LOG_WARN("serve", "the charts get no new numbers: %s%s", err.text,
 		    (err.flags & RELMQ_F_RETRY) != 0 ? "" : "; run relmq migrate, and check the account's rights");
 	w->cannot_write = code != RELMQ_OK;
@@ -201,6 +199,7 @@ static void *watch(void *arg)
 		relmq__inspection_release(in);
 	}
 
+	relmq__minute_writer_free(&w->minutes);
 	relmq__loop_end();
 	mysql_thread_end();
 	return NULL;

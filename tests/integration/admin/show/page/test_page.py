@@ -155,9 +155,6 @@ def keeps_current(system, browser, url):
     browser.find("#trace input").send_keys("half typ")
     script("window.stayed = document.querySelector('#trace'); document.querySelector('#queues a').focus()")
     succeed(odd_id)
-    shows("#notice", "Not updated while")
-    assert odd_id not in browser.texts("#successes a")
-    script("document.querySelector('#trace').reset(); document.dispatchEvent(new Event('visibilitychange'))")
     shows("#successes a", odd_id)
     assert script("return document.activeElement.matches('#queues a')"), "the focus stays"
     assert script("return window.stayed.isConnected"), "so does the form, whose buttons can have the focus too"
@@ -175,7 +172,7 @@ def keeps_current(system, browser, url):
     browser.open(url)
     system.stop(system.server)
     shows("#notice", "relmq serve does not answer")
-    assert browser.driver.title == "No answer · relmq"
+    assert browser.driver.title == "Out of date · relmq"
     browser.check_requests()
 
 
