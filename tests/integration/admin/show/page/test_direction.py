@@ -54,7 +54,6 @@ class Direction(System):
         seen, moved = self.script(MOVED, PHRASE)
         self.assertEqual((seen > 0, moved), (True, []), name)
         self.assertNotRegex(self.browser.driver.page_source, f"[{MARKS}]|&lt;/?bdi|<bdi[^>]")
-        self.browser.check(name)
 
     def test_nothing_moves_on_any_page(self):
         browser, person = self.browser, Person(self.browser, "desktop")
@@ -85,6 +84,7 @@ class Direction(System):
         person.leave(browser.find("textarea ~ * button, textarea ~ button").click)
         self.assertIn("רון", " ".join(browser.texts("ins")))
         self.expect_in_order("difference")
+        browser.check("difference")
 
         escaped = "".join(f"\\x{byte:02x}" for byte in MARKS.encode())
         browser.open(url + "trace?id=marks")
@@ -94,7 +94,9 @@ class Direction(System):
             self.assertNotRegex(said, f"[{MARKS}]")
             self.assertIn(escaped[:8], said, command)
 
-        browser.open(f"{self.shop.serve(actions=False)}queue?name={QUEUE}")
+        url = self.shop.serve(actions=False)
+        person.log_in(url, "anna")
+        browser.open(f"{url}queue?name={QUEUE}")
         self.assertEqual(self.script(MOVED, PHRASE)[1], [])
         self.assertEqual(browser.driver.title, f"{QUEUE} · relmq")
         command = browser.copy("#parked .command")
