@@ -13,9 +13,9 @@ const relmq__option relmq__usage_status_options[] = {
 };
 
 const relmq__option relmq__usage_trace_options[] = {
-	{ "--key", "KEY", .help = "follow the messages and steps of this key" },
+	{ "--key", "KEY", .help = "take the value only as a business key or a value of once_per, and not as an id" },
 	{ "--since", "DURATION",
-	    .help = "with --key, search finished messages at least this far back, such as 7d; by default, "
+	    .help = "search finished messages by their key at least this far back, such as 7d; by default, "
 	            "only the newest 200,000 rows",
 	    .takes = RELMQ__TAKES_DURATION, .min = 1 },
 	{ "--json", .help = "print JSON" },

@@ -76,17 +76,6 @@ relmq_code relmq__once_per_parse_compare(relmq__once_per *o, const relmq__consum
 
 /* --- the entity ------------------------------------------------------------------------------- */
 
-/* Several parts are joined by slashes. A backslash before their own slashes and backslashes keeps "a/b" and "c" apart
- * from "a" and "b/c". Rows store the result, so its form must never change. */
-static void add_part(relmq__buf *entity, amqp_bytes_t part)
-{
-	relmq__buf_adds(entity, entity->len > 0 ? "/" : "");
-	for (const char *c = part.bytes, *end = c + part.len; c < end; c++) {
-		relmq__buf_adds(entity, *c == '/' || *c == '\\' ? "\\" : "");
-		relmq__buf_add(entity, c, 1);
-	}
-}
-
 /* Empty: the message has no entity, and d->reason says why. */
 static amqp_bytes_t read_entity(const relmq__once_per *o, relmq_delivery *d, relmq__source_body *body)
 {
@@ -99,7 +88,7 @@ static amqp_bytes_t read_entity(const relmq__once_per *o, relmq_delivery *d, rel
 			relmq_delivery_reason(d, "the message has no value for once_per: %s %s", part->from, why);
 		if (value.len == 0 || o->part_count == 1)
 			return value;
-		add_part(&joined, value);
+		relmq__entity_add_part(&joined, value.bytes, value.len);
 	}
 
 	amqp_bytes_t entity = amqp_empty_bytes;

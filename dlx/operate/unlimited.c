@@ -27,3 +27,18 @@ bool relmq__parking_is_listed_unlimited(const relmq__rabbitmq_settings *broker, 
 	json_decref(entry);
 	return unlimited;
 }
+
+relmq_code relmq__walk_unless_limited(relmq__walk *w, relmq__error *err)
+{
+	const relmq__walk fresh = *w;
+
+	w->limit = RELMQ__LIMIT_REFUSE;
+	relmq_code code = relmq__walk_run(w, err);
+	if (code == RELMQ_OK || err->native != RELMQ__PARKING_LIMITED ||
+	    !relmq__parking_is_listed_unlimited(w->settings, w->queue))
+		return code;
+
+	*w = fresh;
+	w->limit = RELMQ__LIMIT_IGNORE;
+	return relmq__walk_run(w, err);
+}

@@ -223,7 +223,7 @@ static bool take_look(look *l, const relmq__wait *w)
 	if (w->db->mysql == NULL)
 		code = relmq__db_open_any(w->db, &w->settings->mysql, LOCK_WAIT_S, false, &err);
 	if (code == RELMQ_OK)
-		code = relmq__trace_read(&l->trace, w->db, w->settings, w->id, false, &err);
+		code = relmq__trace_id_in_tables(&l->trace, w->db, w->settings, w->id, &err);
 	if (l->legs == NULL)
 		return false;
 

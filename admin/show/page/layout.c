@@ -144,11 +144,11 @@ void relmq__page_trace_link(relmq__buf *out, const char *msg_id, size_t len)
 void relmq__page_trace_form(relmq__buf *out, const relmq__page_search *search)
 {
 	RELMQ__HTML(out,
-	    "<form action='trace' class='search' id='trace' role='search'><input name='id' value='%.*s' required"
-	    " aria-label='Message id, a prefix ending in /, or a business key'"
-	    " placeholder='Message id, prefix/ or business key'"
+	    "<form action='trace' class='search' id='trace' role='search'><input name='q' value='%.*s' required"
+	    " aria-label='Message id, business key, or value of once_per'"
+	    " placeholder='Message id, key or order number'"
 	    " autocomplete='off' autocapitalize='none' autocorrect='off' spellcheck='false'>"
-	    "<button>Trace id</button><button name='is_key' value='1'>Trace key</button></form>\n",
+	    "<button>Trace</button></form>\n",
 	    (int) search->len, search->text);
 }
 

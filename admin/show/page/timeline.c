@@ -14,8 +14,8 @@ static const char *tone_of(const char *word)
 		const char *word, *tone;
 	} tones[] = { { "done", "good" }, { "failed", "warn" }, { "refused", "warn" }, { "retrying", "warn" },
 		{ "held", "warn" }, { "holding", "warn" }, { "behind", "warn" }, { "paused", "warn" },
-		{ "parked", "warn" }, { "abandoned", "warn" }, { "lost", "warn" }, { "undoing", "warn" },
-		{ "stuck", "warn" }, { "service", "warn" }, { RELMQ__TRACE_STEP, "good" } };
+		{ "parked", "warn" }, { "abandoned", "warn" }, { "lost", "warn" }, { "missing", "warn" },
+		{ "undoing", "warn" }, { "stuck", "warn" }, { "service", "warn" }, { RELMQ__TRACE_STEP, "good" } };
 
 	for (size_t i = 0; i < sizeof(tones) / sizeof(tones[0]); i++)
 		if (strcmp(tones[i].word, word) == 0)
@@ -45,9 +45,21 @@ static void write_subject(relmq__buf *out, const relmq__page_search *search, con
 	RELMQ__HTML(out, "</small>");
 }
 
+/* The address names the queue, because an event has the same id in all its queues. */
+static void write_message_button(relmq__buf *out, const relmq__trace_state *place, const char *page, const char *label)
+{
+	if (place->queue == NULL || place->queue[0] == '\0' || strstr(place->queue, "\\x") != NULL)
+		return;
+
+	RELMQ__HTML(
+	    out, "<div class='buttons'><a class='button' href='%s?", place->msg_id[0] != '\0' ? page : "parked");
+	relmq__html_parameter(out, "queue", place->queue);
+	relmq__html_parameter(out, "id", place->msg_id[0] != '\0' ? place->msg_id : NULL);
+	RELMQ__HTML(out, "'>%s</a></div>", place->msg_id[0] != '\0' ? label : "See the parked messages");
+}
+
 static void write_buttons(relmq__buf *out, const relmq__trace_state *place)
 {
-	const bool parked = strcmp(place->state, "parked") == 0;
 	if (!relmq__page_acts || place->service != NULL || strstr(place->msg_id, "\\x") != NULL)
 		return;
 
@@ -55,34 +67,41 @@ static void write_buttons(relmq__buf *out, const relmq__trace_state *place)
 		if (strcmp(place->state, relmq__sagas_state_word(s)) == 0)
 			relmq__page_saga_buttons(out, place->saga, place->msg_id, s);
 
-	if (strcmp(place->state, "paused") == 0) {
+	if (strcmp(place->state, "paused") == 0)
 		RELMQ__HTML(out, "<div class='buttons'><a class='button' href='./'>See the problem</a></div>");
-	} else if (strstr(place->command, "relmq waiting") == place->command) {
-		RELMQ__HTML(out, "<div class='buttons'><a class='button' href='waiting?");
-		relmq__html_parameter(out, "search", place->msg_id);
-		RELMQ__HTML(out, "'>Retry or park</a></div>");
-	} else if (parked || strstr(place->command, "relmq outbox") == place->command) {
-		RELMQ__HTML(out, "<div class='buttons'><a class='button' href='%s?", parked ? "message" : "outbox");
-		relmq__html_parameter(out, "id", parked ? place->msg_id : NULL);
-		RELMQ__HTML(out, "'>%s</a></div>", parked ? "Open the message" : "See the failed rows");
-	}
+	else if (place->is == RELMQ__IS_REFUSED || place->is == RELMQ__IS_ABANDONED)
+		RELMQ__HTML(out, "<div class='buttons'><a class='button' href='outbox'>See the failed rows</a></div>");
+	else if (place->is == RELMQ__IS_RETRYING || place->is == RELMQ__IS_DELAYED)
+		write_message_button(out, place, "waiting", "Retry or park");
+	else if (strcmp(place->state, "parked") == 0)
+		write_message_button(out, place, "message", "Open the message");
 }
 
-/* Links a duplicate to the message that came first. The link changes nothing, so a read-only page has it too. */
-static void write_first(relmq__buf *out, const relmq__trace_state *place)
+/* The link changes nothing, so a read-only page has it too. */
+static void write_other_message(relmq__buf *out, const char *label, const char *id)
 {
-	const char *first = place->duplicate_of;
-	if (first == NULL || first[0] == '\0' || strstr(first, "\\x") != NULL)
+	if (id == NULL || id[0] == '\0' || strstr(id, "\\x") != NULL)
 		return;
 
-	RELMQ__HTML(out, "<p>The message that came first: ");
-	relmq__page_trace_link(out, first, strlen(first));
+	RELMQ__HTML(out, "<p>%s: ", label);
+	relmq__page_trace_link(out, id, strlen(id));
 	RELMQ__HTML(out, "</p>");
+}
+
+static void write_verdict(relmq__buf *out, const relmq__trace *trace)
+{
+	const char *tone = "";
+	if (trace->outcome == RELMQ__TRACED_FAILED)
+		tone = "warn";
+	else if (trace->outcome == RELMQ__TRACED_DONE && trace->gap_count == 0)
+		tone = "good";
+
+	RELMQ__HTML(out, "<p class='card sentence %s' id='verdict'>%s</p>\n", tone, trace->verdict);
 }
 
 static void write_places(relmq__buf *out, const relmq__page_search *search, const relmq__trace *trace)
 {
-	const char *subject = search->by_key && trace->message_count == 0 ? "This" : "The message";
+	const char *subject = trace->message_count == 0 ? "This" : "The message";
 
 	RELMQ__HTML(out, "<section id='now'><h2>Now</h2>\n");
 	for (size_t i = 0; i < trace->state_count; i++) {
@@ -95,7 +114,8 @@ static void write_places(relmq__buf *out, const relmq__page_search *search, cons
 		relmq__html_prose(out, place->text);
 		RELMQ__HTML(out, "</p>");
 
-		write_first(out, place);
+		write_other_message(out, "The message that came first", place->duplicate_of);
+		write_other_message(out, "The message that must run first", place->waits_for);
 		relmq__page_command(out, place->command);
 		write_buttons(out, place);
 		RELMQ__HTML(out, "</article>\n");
@@ -134,15 +154,14 @@ void relmq__page_trace(const relmq__page_search *search, const relmq__trace *tra
 {
 	relmq__page_begin(out, "Trace");
 	if (search->len > 0)
-		RELMQ__HTML(out, "<h1 class='search'><small>Trace of the %s</small><br>%.*s</h1>\n",
-		    search->by_key ? "business key" : "message id", (int) search->len, search->text);
+		RELMQ__HTML(out, "<h1 class='search'><small>Trace of%s</small><br>%.*s</h1>\n",
+		    search->by_key ? " the key" : "", (int) search->len, search->text);
 	else
 		RELMQ__HTML(out, "<h1>Trace a message</h1>\n");
 
 	relmq__page_trace_form(out, search);
 	if (trace != NULL) {
-		if (trace->more)
-			RELMQ__HTML(out, "<p class='card warn'>More messages match than are shown.</p>\n");
+		write_verdict(out, trace);
 		write_places(out, search, trace);
 		relmq__page_timeline(out, search, trace);
 	} else if (error != NULL) {

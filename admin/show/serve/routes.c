@@ -175,50 +175,50 @@ static void answer_queue(relmq__web_routes *routes, const relmq__view *view, rel
 		    r, MHD_HTTP_NOT_FOUND, "the configuration names no such queue; / lists the queues");
 }
 
+/* `q` comes from the box, into which people paste blanks too. A link's `id` is exact. */
 static relmq__page_search search_of(const relmq__web_request *r)
 {
-	const char *key = relmq__form_text(&r->form, "key");
+	const char *typed = relmq__form_text(&r->form, "q"), *key = relmq__form_text(&r->form, "key");
 	const char *text = key != NULL ? key : relmq__form_text(&r->form, "id");
-	const bool by_key = key != NULL || relmq__form_text(&r->form, "is_key") != NULL;
-	return text != NULL ? (relmq__page_search){ text, strlen(text), by_key } : (relmq__page_search){ .text = "" };
+	if (typed == NULL)
+		return text != NULL ? (relmq__page_search){ text, strlen(text), key != NULL }
+		                    : (relmq__page_search){ .text = "" };
+
+	relmq__page_search search = { .text = typed + strspn(typed, " \t") };
+	search.len = strlen(search.text);
+	while (search.len > 0 && strchr(" \t", search.text[search.len - 1]) != NULL)
+		search.len--;
+	return search;
 }
 
-/* Adds what the other services and the broker know to the trace, and writes the page. */
-static relmq_code show_trace(relmq__web_routes *routes, relmq__web_request *r, const relmq__page_search *search,
-    relmq__trace *trace, relmq__error *err)
+static relmq_code open_for_trace(void *routes, relmq__db *db, relmq__error *err)
 {
-	const relmq__settings *s = routes->inspector->settings;
-	relmq_code code = await_slot(&routes->traces, err);
+	return begin_session(routes, db, false, err);
+}
+
+static void close_for_trace(void *routes, relmq__db *db)
+{
+	end_session(routes, db);
+}
+
+static relmq_code show_trace(
+    relmq__web_routes *routes, relmq__web_request *r, const relmq__page_search *search, relmq__error *err)
+{
+	[[gnu::cleanup(relmq__buf_free)]] relmq__buf value = {};
+	relmq__trace trace;
+
+	relmq__buf_add(&value, search->text, search->len);
+	relmq_code code = value.failed ? relmq__fail_nomem(err) : await_slot(&routes->traces, err);
 	if (code != RELMQ_OK)
 		return code;
 
-	relmq__trace_ask_services(trace, s, search->text, search->by_key);
-	relmq__trace_count_queues(trace, s);
-	relmq__page_trace(search, trace, NULL, &r->body);
-
+	const relmq__trace_question q = { relmq__buf_text(&value), .as_id = !search->by_key, .as_key = true };
+	code = relmq__trace_everywhere(&trace, routes->inspector->settings, &q,
+	    &(relmq__trace_sessions){ open_for_trace, close_for_trace, routes }, err);
 	(void) sem_post(&routes->traces);
-	return RELMQ_OK;
-}
 
-/* Holds no session while it waits for other services, which may be asking this one at the same moment. */
-static relmq_code read_trace(relmq__web_routes *routes, relmq__web_request *r, relmq__error *err)
-{
-	const relmq__settings *s = routes->inspector->settings;
-	const relmq__page_search search = search_of(r);
-	relmq__db db;
-	relmq__trace trace = { 0 };
-	relmq_code code = begin_session(routes, &db, false, err);
-	if (code != RELMQ_OK)
-		return code;
-
-	code = relmq__trace_read(&trace, &db, s, search.text, search.by_key, err);
-	end_session(routes, &db);
-
-	if (code == RELMQ_OK && r->of_service)
-		relmq__trace_json(&trace, true, &r->body);
-	else if (code == RELMQ_OK)
-		code = show_trace(routes, r, &search, &trace, err);
-
+	if (code == RELMQ_OK)
+		relmq__page_trace(search, &trace, NULL, &r->body);
 	relmq__trace_free(&trace);
 	return code;
 }
@@ -234,7 +234,7 @@ static void answer_trace(relmq__web_routes *routes, relmq__web_request *r)
 		return;
 	}
 
-	relmq_code code = read_trace(routes, r, &err);
+	relmq_code code = show_trace(routes, r, &search, &err);
 	if (code != RELMQ_OK) {
 		r->status = relmq__web_routes_status(code);
 		relmq__page_trace(&search, NULL, err.text, &r->body);
@@ -283,6 +283,21 @@ static bool answer_for_actions(relmq__web_routes *routes, relmq__web_request *r)
 		return true;
 	}
 	return false;
+}
+
+static relmq_code tell_trace(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq__error *err)
+{
+	const char *id = relmq__form_text(&r->form, "id"), *key = relmq__form_text(&r->form, "key");
+	const char *value = key != NULL ? key : id;
+	const relmq__trace_question q = { value != NULL ? value : "", .as_id = key == NULL && id != NULL,
+		.as_key = value != NULL, .ids = relmq__form_text(&r->form, "ids") };
+	relmq__trace trace;
+
+	relmq_code code = relmq__trace_here(&trace, db, routes->inspector->settings, &q, err);
+	if (code == RELMQ_OK)
+		relmq__trace_json(&trace, true, &r->body);
+	relmq__trace_free(&trace);
+	return code;
 }
 
 static relmq_code tell_ids(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq__error *err)
@@ -344,7 +359,7 @@ static void answer_service(relmq__web_routes *routes, relmq__web_request *r)
 
 	r->type = "application/json";
 	if (strcmp(route, "trace") == 0)
-		code = read_trace(routes, r, &err);
+		code = with_session(routes, r, tell_trace, &err);
 	else if (!of_queue && strcmp(route, "status") != 0)
 		relmq__web_request_refuse(r, MHD_HTTP_NOT_FOUND, "no such route; there are status, trace and queue");
 	else if (of_queue && relmq__form_text(&r->form, "name") == NULL)

@@ -12,34 +12,41 @@
 
 enum { LOCK_WAIT_S = 5 };
 
-typedef struct trace_options {
-	const char *what;
-	bool by_key, json;
-	int64_t since_ms; /* 0: not given */
-} trace_options;
-
 /* Returns an exit status. */
-static int read_request(trace_options *r, const relmq__args *a)
+static int read_question(relmq__trace_question *q, const relmq__args *a)
 {
 	const char *key = relmq__args_text(a, "--key");
 	size_t count = a->operand_count;
 	for (size_t i = 0; i < a->option_count; i++)
 		count += strcmp(a->options[i].name, "--key") == 0;
 
-	*r = (trace_options){ key != NULL ? key : a->operands[0], key != NULL, relmq__args_has(a, "--json"),
-		relmq__args_number(a, "--since", 0) };
+	*q = (relmq__trace_question){ key != NULL ? key : a->operands[0], .as_id = key == NULL, .as_key = true,
+		.since_ms = relmq__args_number(a, "--since", 0), .is_patient = true };
 	if (count != 1)
-		return relmq__program_misuse("trace takes one ID, one PREFIX/ or --key KEY");
-	if (r->since_ms > 0 && !r->by_key)
-		return relmq__program_misuse("trace: --since needs --key; an id is found at any age");
-	if (r->what[0] == '\0' || strlen(r->what) > RELMQ__TRACE_ID_MAX)
+		return relmq__program_misuse("trace takes one message id, business key or value of once_per");
+	if (q->value[0] == '\0' || strlen(q->value) > RELMQ__TRACE_ID_MAX)
 		return relmq__program_misuse("trace: an id or key has 1 to %d bytes", RELMQ__TRACE_ID_MAX);
 	return RELMQ__EXIT_OK;
 }
 
+static relmq_code open_session(void *mysql, relmq__db *db, relmq__error *err)
+{
+	relmq_code code = relmq__db_open_any(db, mysql, LOCK_WAIT_S, false, err);
+	if (code == RELMQ_OK)
+		code = relmq__schema_check_version(db, false, err);
+	if (code != RELMQ_OK)
+		relmq__db_close(db);
+	return code;
+}
+
+static void close_session(void *, relmq__db *db)
+{
+	relmq__db_close(db);
+}
+
 static void print_subject(const char *msg_id, const char *consumer, const char *saga, const char *service)
 {
-	(void) printf("%s", msg_id);
+	(void) printf("%s", msg_id[0] != '\0' ? msg_id : "a message");
 	if (consumer[0] != '\0')
 		(void) printf(" (%s)", consumer);
 	if (saga[0] != '\0')
@@ -52,6 +59,7 @@ static void print_text(const relmq__trace *t)
 {
 	bool proposes = false;
 
+	(void) printf("%s\n\n", t->verdict);
 	for (size_t i = 0; i < t->event_count; i++) {
 		const relmq__trace_event *e = &t->events[i];
 		relmq__trace_begin_line(e, 9);
@@ -80,31 +88,21 @@ static void print_text(const relmq__trace *t)
 
 int relmq__admin_trace(const relmq__settings *s, const relmq__args *a)
 {
-	trace_options r;
-	relmq__db db;
-	relmq__trace t = { 0 };
+	relmq__trace_question q;
+	relmq__mysql_settings mysql = s->mysql;
+	relmq__trace t;
 	relmq__error err = {};
 
-	int status = read_request(&r, a);
+	int status = read_question(&q, a);
 	if (status != RELMQ__EXIT_OK)
 		return status;
 
-	relmq_code code = relmq__db_open_any(&db, &s->mysql, LOCK_WAIT_S, false, &err);
-	if (code == RELMQ_OK)
-		code = relmq__schema_check_version(&db, false, &err);
-	if (code == RELMQ_OK && r.by_key)
-		code = relmq__trace_read_key(&t, &db, s, r.what, r.since_ms, &err);
-	else if (code == RELMQ_OK)
-		code = relmq__trace_read(&t, &db, s, r.what, false, &err);
-	relmq__db_close(&db);
-
+	relmq_code code =
+	    relmq__trace_everywhere(&t, s, &q, &(relmq__trace_sessions){ open_session, close_session, &mysql }, &err);
 	if (code == RELMQ_OK) {
 		relmq__buf json = { 0 };
-		relmq__trace_ask_services(&t, s, r.what, r.by_key);
-		relmq__trace_count_queues(&t, s);
-
 		bool printed = true;
-		if (r.json) {
+		if (relmq__args_has(a, "--json")) {
 			relmq__trace_json(&t, false, &json);
 			printed = relmq__json_put(&json, stdout);
 		} else {

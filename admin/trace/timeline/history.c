@@ -12,7 +12,7 @@
 #include "base/hash.h"
 #include "base/minmax.h"
 #include "db/times.h"
-#include "records/message/inbox.h"
+#include "records/message/step_row.h"
 
 enum {
 	FINDS_MAX = RELMQ__TRACE_MESSAGES_MAX + 1, /* one more than is shown, so that the trace knows when it is cut */
@@ -170,6 +170,9 @@ static range *next_range(scan *s)
 
 static void read_pages(scan *s)
 {
+	if (s->range_count == 0)
+		return;
+
 	/* With many consumers the pages are smaller, so that each consumer gets one. */
 	int64_t usual = relmq__min(PAGE_ROWS, s->rows_left / (int64_t) s->range_count + 1);
 
@@ -200,15 +203,16 @@ static int64_t further_ms(int64_t age_s)
 }
 
 /* If any range has unread rows, says up to which time all ranges were read. */
-static void note_bound(const scan *s, const char *key)
+static void note_bound(const scan *s)
 {
 	relmq__trace *t = s->search->trace;
+	const relmq__trace_question *q = s->search->question;
 	int64_t reached_us = 0;
 
 	for (const range *r = s->ranges; r < s->ranges + s->range_count; r++)
 		if (is_open(r) && r->reached_us > reached_us)
 			reached_us = r->reached_us;
-	if (reached_us == 0)
+	if (reached_us == 0 || !relmq__trace_add_gap(t, "older finished messages"))
 		return;
 
 	reached_us = relmq__min(reached_us, s->search->now_us);
@@ -218,10 +222,13 @@ static void note_bound(const scan *s, const char *key)
 	relmq__trace_time(reached_us, at);
 	relmq__duration_text(further_ms(age_s), further);
 
+	const char *value = q->as_id
+	    ? relmq__trace_operand(t, q->value, strlen(q->value))
+	    : relmq__trace_format(t, " --key %s", relmq__trace_word(t, q->value, strlen(q->value)));
 	relmq__trace_add_note(t,
-	    "finished messages and steps were searched back to %s UTC, %s ago, and older ones may be missing;"
-	    " to look further, run `relmq trace --key %s --since %s`",
-	    at, relmq__age_of(age_s).text, relmq__trace_word(t, key, strlen(key)), further);
+	    "finished messages and steps were searched back to %s UTC, %s ago, and older ones may be missing%s;"
+	    " to look further, run `relmq trace --since %s%s`",
+	    at, relmq__age_of(age_s).text, q->as_id ? " unless this is their id" : "", further, value);
 }
 
 /* --- the search ------------------------------------------------------------------------------ */
@@ -248,41 +255,90 @@ static const char *or_dropped_for(const relmq__trace_search *search, const char 
 	return relmq__trace_format(t, "(%s OR duplicate_of IN (%s))", condition, holders);
 }
 
-static void add_to_trace(const scan *s, const char *key)
+/* NULL: out of memory. */
+static scan *new_scan(relmq__trace_search *search)
 {
-	for (size_t i = 0; i < s->ids.count; i++)
-		relmq__trace_add_id(s->search, s->ids.all[i].value.bytes, s->ids.all[i].value.len);
-	for (size_t i = 0; i < s->entities.count; i++)
-		relmq__trace_steps_with_key(s->search, &s->entities.all[i].value, key);
-
-	/* A full list has kept only the newest entities. */
-	if (s->entities.count == FINDS_MAX)
-		s->search->has_more_steps = true;
-}
-
-void relmq__trace_find_in_history(relmq__trace_search *search, const char *key)
-{
+	const int64_t since_ms = search->question->since_ms;
 	scan *s = calloc(1, sizeof(*s));
 	if (s == NULL) {
 		search->trace->failed = true;
-		return;
+		return NULL;
 	}
 
 	s->search = search;
 	s->rows_left = RELMQ_FAIL_NUMBER("trace.bound_rows", BOUND_ROWS);
 	s->deadline_ms = relmq__now_ms() + RELMQ_FAIL_PATIENT(BOUND_MS);
 	s->wanted_us = INT64_MAX;
-	if (search->since_ms > 0)
-		s->wanted_us = search->now_us - relmq__min(search->since_ms, search->now_us / 1000) * 1000;
+	if (since_ms > 0)
+		s->wanted_us = search->now_us - relmq__min(since_ms, search->now_us / 1000) * 1000;
+	return s;
+}
+
+static void end_scan(scan *s)
+{
+	/* A full list has kept only the newest entities. */
+	if (s->entities.count == FINDS_MAX)
+		s->search->has_more_steps = true;
+
+	note_bound(s);
+	free(s);
+}
+
+void relmq__trace_find_in_history(relmq__trace_search *search, const char *key)
+{
+	scan *s = new_scan(search);
+	if (s == NULL)
+		return;
 
 	unsigned long long hash = relmq__business_key_hash(key, strlen(key));
 	const char *has_key = relmq__trace_format(search->trace, "business_key_hash = %llu", hash);
 	add_ranges(s, &inbox, &search->consumers, or_dropped_for(search, has_key), &s->ids);
 	add_ranges(s, &steps, &search->step_consumers, has_key, &s->entities);
-	if (s->range_count > 0)
-		read_pages(s);
+	read_pages(s);
 
-	add_to_trace(s, key);
-	note_bound(s, key);
-	free(s);
+	for (size_t i = 0; i < s->ids.count; i++)
+		relmq__trace_add_id(search, s->ids.all[i].value.bytes, s->ids.all[i].value.len);
+	for (size_t i = 0; i < s->entities.count; i++)
+		relmq__trace_steps_with_key(search, &s->entities.all[i].value, key);
+	end_scan(s);
+}
+
+/* A slash within a part follows a backslash. The REPLACEs take such pairs away, on both sides. */
+static const char *has_part(relmq__trace *t, const char *part)
+{
+	relmq__buf escaped = {};
+	relmq__entity_add_part(&escaped, part, strlen(part));
+	const char *text = relmq__trace_take(t, &escaped);
+
+#define BETWEEN_SLASHES(sql) "CONCAT(X'2F', REPLACE(REPLACE(" sql ", X'5C5C', X'5C30'), X'5C2F', X'5C31'), X'2F')"
+	return relmq__trace_format(t, "LOCATE(" BETWEEN_SLASHES("%s") ", " BETWEEN_SLASHES("entity") ") > 0",
+	    relmq__trace_literal(t, text, strlen(text)));
+}
+
+static bool has_several_parts(const relmq__trace_search *search, const relmq__trace_name *consumer)
+{
+	const relmq__consumer_settings *c = &search->settings->consumer;
+	for (const relmq__consumer_queue *q = c->queues; q < c->queues + c->queue_count; q++)
+		if (strcmp(q->name, consumer->shown) == 0 && q->once_per != NULL && strchr(q->once_per, '\n') != NULL)
+			return true;
+	return false;
+}
+
+void relmq__trace_find_part_in_history(relmq__trace_search *search, const char *part)
+{
+	const relmq__trace_names *names = &search->step_consumers;
+	scan *s = new_scan(search);
+	if (s == NULL)
+		return;
+
+	const char *matches = has_part(search->trace, part);
+	for (const relmq__trace_name *n = names->all; n < names->all + names->count; n++)
+		if (has_several_parts(search, n))
+			s->ranges[s->range_count++] =
+			    (range){ &steps, n, matches, &s->entities, .reached_us = INT64_MAX };
+	read_pages(s);
+
+	for (size_t i = 0; i < s->entities.count; i++)
+		relmq__trace_steps_of_entity(search, &s->entities.all[i].value);
+	end_scan(s);
 }

@@ -24,7 +24,7 @@ static void add_event(relmq__buf *b, const relmq__trace_event *e, bool for_servi
 	relmq__json_end_object(b);
 }
 
-/* 0.5.0 shows a service's `command`, and compares it with RELMQ__TRACE_ASK_STATUS. Later versions use `queue`. */
+/* An asker only compares `command` with RELMQ__TRACE_ASK_STATUS, and builds its own from `queue`. */
 static void add_place(relmq__buf *b, const relmq__trace_state *p, bool for_service)
 {
 	relmq__json_object(b, NULL);
@@ -44,14 +44,40 @@ static void add_place(relmq__buf *b, const relmq__trace_state *p, bool for_servi
 	relmq__json_end_object(b);
 }
 
+/* With these, the asker can search its own outbox for this service's values, and knows what nobody has searched. */
+static void add_paths(relmq__buf *b, const relmq__trace *t)
+{
+	relmq__json_bool(b, "has_unsent", t->has_unsent);
+	relmq__json_array(b, "paths");
+	for (size_t i = 0; i < t->path_count && i < RELMQ__ANSWER_LINES; i++) {
+		relmq__json_object(b, NULL);
+		relmq__json_string(b, "queue", t->paths[i].queue);
+		relmq__json_string(b, "from", t->paths[i].from);
+		relmq__json_end_object(b);
+	}
+	relmq__json_end_array(b);
+}
+
 void relmq__trace_json(const relmq__trace *t, bool for_service, relmq__buf *b)
 {
+#define NAME(constant, name) [RELMQ__TRACED_##constant] = name,
+	static const char *const outcomes[] = { RELMQ__OUTCOME_LIST(NAME) };
 	const size_t max = for_service ? RELMQ__ANSWER_LINES : SIZE_MAX;
 
 	if (for_service)
 		relmq__answer_begin(b);
 	else
 		relmq__json_object(b, NULL);
+	relmq__json_string(b, "verdict", t->verdict);
+	relmq__json_string(b, "outcome", outcomes[t->outcome]);
+
+	relmq__json_array(b, "not_searched");
+	for (size_t i = 0; i < t->gap_count && i < max; i++)
+		relmq__json_string(b, NULL, t->gaps[i]);
+	relmq__json_end_array(b);
+
+	if (for_service)
+		add_paths(b, t);
 	relmq__json_uint(b, "messages", t->message_count);
 	relmq__json_bool(b, "more", t->more || t->event_count > max || t->state_count > max);
 

@@ -26,6 +26,43 @@ static const struct offer *true_offer(const relmq__traced *traced, size_t questi
 	return found;
 }
 
+static const struct offer *offer_of_letter(const relmq__traced *traced, size_t question)
+{
+	for (const struct offer *o = traced->offers; o < traced->offers + traced->offer_count; o++)
+		if (o->question == question && o->letter != NULL)
+			return o;
+	return NULL;
+}
+
+/* Whether the tables lag behind a message that was seen in its parking queue. The broker records nothing when it parks
+ * a message. */
+static bool is_outdated(const relmq__traced *traced, const relmq__where *w)
+{
+	if (w->state == RELMQ__IS_REPLAYED || w->state == RELMQ__IS_DROPPED)
+		return w->at_us < traced->search->letters.read_us;
+	return w->state == RELMQ__IS_UNKNOWN || w->state == RELMQ__IS_STARTED ||
+	    w->state == RELMQ__IS_RETRYING_ELSEWHERE || w->state == RELMQ__IS_LOST;
+}
+
+/* The offer to show for the question; or NULL. */
+static const struct offer *choose_offer(relmq__traced *traced, size_t question)
+{
+	const relmq__where *w = &traced->questions[question];
+	const struct offer *seen = offer_of_letter(traced, question);
+
+	if (seen != NULL && is_outdated(traced, w)) {
+		if (seen->letter->dead_lettered_s >= 0)
+			relmq__trace_add_event(traced->trace,
+			    &(relmq__trace_event){ seen->letter->dead_lettered_s * 1'000'000, traced->id,
+			        seen->place.consumer, "parked", "by the broker", "", NULL, RELMQ__EVENT_PARKED });
+		return seen;
+	}
+
+	if (seen != NULL && w->state > RELMQ__IS_PARKED && w->state != RELMQ__IS_DROPPED)
+		relmq__trace_add_note(traced->trace, "a copy of %s %s", traced->id, seen->place.text);
+	return true_offer(traced, question);
+}
+
 /* Adds one of the offered places to the trace for each consumer. */
 static void choose_places(relmq__traced *traced, const relmq__trace_id *id)
 {
@@ -40,12 +77,11 @@ static void choose_places(relmq__traced *traced, const relmq__trace_id *id)
 		s->code = relmq__where_find(&s->finder, traced->questions, traced->question_count, false, s->err);
 
 	for (size_t i = 0; i < traced->question_count; i++) {
-		const struct offer *o = true_offer(traced, i);
+		const struct offer *o = choose_offer(traced, i);
 		if (o == NULL)
 			continue;
 
 		relmq__trace_add_state(traced->trace, &o->place);
-		traced->trace->in_broker = traced->trace->in_broker || relmq__trace_asks_status(o->place.command);
 		traced->sent = false;
 	}
 }
@@ -67,7 +103,7 @@ void relmq__trace_message(relmq__trace_search *s, const relmq__trace_id *id)
 {
 	relmq__trace *t = s->trace;
 	size_t places_before = t->state_count;
-	relmq__traced traced = { .search = s, .trace = t };
+	relmq__traced traced = { .search = s, .trace = t, .raw_id = id };
 
 	traced.id = relmq__trace_printable(t, id->bytes, id->len);
 	traced.literal = relmq__trace_literal(t, id->bytes, id->len);
@@ -79,6 +115,7 @@ void relmq__trace_message(relmq__trace_search *s, const relmq__trace_id *id)
 	if (s->finder.has_failures)
 		relmq__trace_failures(&traced);
 	relmq__trace_parked(&traced);
+	relmq__trace_dead_letters(&traced);
 	relmq__trace_deferred(&traced);
 	relmq__trace_inbox(&traced);
 	relmq__trace_steps_of_id(s, id);
@@ -88,14 +125,31 @@ void relmq__trace_message(relmq__trace_search *s, const relmq__trace_id *id)
 		relmq__trace_offer_recorded(&traced);
 
 	choose_places(&traced, id);
-	if (traced.sent) {
+	if (traced.sent)
 		add_state(&traced, RELMQ__IS_UNKNOWN, "sent",
 		    without_broker(&traced)
 		        ? "was sent, and no queue has a record of it any more"
 		        : "was sent: it lies in a queue, a handler has it, or another program took it",
 		    RELMQ__TRACE_ASK_STATUS);
-		t->in_broker = true;
-	}
 
 	t->message_count += t->state_count > places_before;
+}
+
+void relmq__trace_message_without_id(relmq__trace_search *s, const char *queue, const char *place, const char *reason)
+{
+	relmq__trace *t = s->trace;
+	const char *shown = relmq__trace_printable(t, queue, strlen(queue));
+
+	if (t->message_count >= RELMQ__TRACE_MESSAGES_MAX) {
+		t->more = true;
+		return;
+	}
+
+	relmq__trace_add_state(t,
+	    &(relmq__trace_state){ "", shown, "parked",
+	        relmq__trace_format(
+	            t, "has no id, and is parked in %s%s%s", place, reason[0] != '\0' ? ": " : "", reason),
+	        relmq__trace_format(t, "relmq parked list --queue %s", relmq__trace_word(t, queue, strlen(queue))), "",
+	        .queue = shown, .is = RELMQ__IS_PARKED });
+	t->message_count++;
 }

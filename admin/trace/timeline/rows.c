@@ -52,8 +52,8 @@ void relmq__trace_offer(
 
 	const char *queue = relmq__trace_printable(traced->trace, queue_of(traced), strlen(queue_of(traced)));
 	const relmq__trace_state offered = { traced->id, traced->consumer, state, what, command, "", NULL, queue,
-		traced->duplicate_of, .is = is };
-	traced->offers[traced->offer_count++] = (struct offer){ offered, i };
+		traced->duplicate_of, .is = is, .waits_for = traced->waits_for };
+	traced->offers[traced->offer_count++] = (struct offer){ offered, i, traced->letter };
 }
 
 void relmq__trace_event_at(const relmq__traced *traced, int column, relmq__event_kind kind, const char *what)
@@ -65,20 +65,23 @@ void relmq__trace_event_at(const relmq__traced *traced, int column, relmq__event
 	        number(traced, column), traced->id, traced->consumer, names[kind], what, "", NULL, kind });
 }
 
+void relmq__trace_turn_to(relmq__traced *traced, const char *inbox, const char *queue)
+{
+	const char *named = inbox[0] != '\0' ? inbox : relmq__finder_inbox(&traced->search->finder, queue);
+
+	traced->queue = TEXT("%s", queue);
+	traced->inbox = named != NULL ? TEXT("%s", named) : traced->queue;
+	traced->consumer = relmq__trace_printable(traced->trace, traced->inbox, strlen(traced->inbox));
+}
+
 void relmq__trace_rows(relmq__traced *traced, void (*read_row)(relmq__traced *traced), const char *sql)
 {
 	MYSQL_RES *res = relmq__trace_ask(traced->search, sql);
 	while (res != NULL && (traced->row = mysql_fetch_row(res)) != NULL) {
-		const char *named = traced->row[0][0] != '\0'
-		    ? traced->row[0]
-		    : relmq__finder_inbox(&traced->search->finder, traced->row[1]);
-
 		traced->lengths = mysql_fetch_lengths(res);
-		traced->queue = TEXT("%s", traced->row[1]);
-		traced->inbox = named != NULL ? TEXT("%s", named) : traced->queue;
-		traced->consumer = relmq__trace_printable(traced->trace, traced->inbox, strlen(traced->inbox));
+		relmq__trace_turn_to(traced, traced->row[0], traced->row[1]);
 		read_row(traced);
-		traced->duplicate_of = NULL;
+		traced->duplicate_of = traced->waits_for = NULL;
 	}
 	mysql_free_result(res);
 }

@@ -19,11 +19,13 @@ enum {
 typedef struct relmq__traced {
 	relmq__trace_search *search;
 	relmq__trace *trace;
+	const relmq__trace_id *raw_id;
 	const char *id, *literal, *operand; /* the id for people, for SQL, and at the end of a command */
 	MYSQL_ROW row;                      /* the row that is being read */
 	const unsigned long *lengths;
 	const char *consumer, *inbox, *queue; /* of `row`: the consumer as shown, its name in the inbox, its queue */
-	const char *duplicate_of;             /* of `row`, for the place that it offers; or NULL */
+	const char *duplicate_of, *waits_for; /* of `row`, for the place that it offers; or NULL */
+	const relmq__dead_letter *letter;     /* that is read in place of a row; or NULL */
 	bool sent;                            /* the outbox has a SENT row, and no consumer has a place yet */
 	struct {
 		const char *queue, *row;
@@ -35,6 +37,7 @@ typedef struct relmq__traced {
 	struct offer {
 		relmq__trace_state place;
 		size_t question;
+		const relmq__dead_letter *letter; /* that has made the offer; NULL: a row has */
 	} offers[OFFERS_MAX];
 	size_t question_count, offer_count;
 } relmq__traced;
@@ -97,6 +100,8 @@ static inline void add_state(
 void relmq__trace_event_at(const relmq__traced *traced, int column, relmq__event_kind kind, const char *what);
 /** Calls `read_row` for each row. The first two columns of every statement are the consumer and the queue, or ''. */
 void relmq__trace_rows(relmq__traced *traced, void (*read_row)(relmq__traced *traced), const char *sql);
+/** Makes the consumer of `queue` the current one. `inbox` is its name, or "" if the row has none. */
+void relmq__trace_turn_to(relmq__traced *traced, const char *inbox, const char *queue);
 /** Notes the place to show for the current row's consumer, if relmq__where_find() later gives the state `is`. */
 void relmq__trace_offer(
     relmq__traced *traced, relmq__message_state is, const char *state, const char *what, const char *command);
@@ -109,6 +114,7 @@ void relmq__trace_actions(relmq__traced *traced);
 void relmq__trace_outbox(relmq__traced *traced);
 void relmq__trace_failures(relmq__traced *traced);
 void relmq__trace_parked(relmq__traced *traced);
+void relmq__trace_dead_letters(relmq__traced *traced);
 void relmq__trace_deferred(relmq__traced *traced);
 void relmq__trace_inbox(relmq__traced *traced);
 /** For a message that only the record of actions knows. Call after all readers, if `acted_on` is set. */

@@ -54,6 +54,9 @@ static void read_deferred_row(relmq__traced *traced)
 		relmq__trace_event_at(traced, D_CREATED, RELMQ__EVENT_HELD,
 		    TEXT("with key %s%s%s", key, traced->lengths[D_REASON] > 0 ? ": " : "", text(traced, D_REASON)));
 
+	if (state != RELMQ__DEFERRED_RUNNING && strcmp(first, traced->id) != 0)
+		traced->waits_for = first;
+
 	if (state == RELMQ__DEFERRED_RUNNING)
 		relmq__trace_offer(
 		    traced, is, name, TEXT("is taken by a consumer; the lease ends %s", when(traced, D_NEXT)), "");

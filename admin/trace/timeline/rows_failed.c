@@ -88,6 +88,34 @@ void relmq__trace_offer_recorded(relmq__traced *traced)
 	offer_dropped(traced);
 }
 
+/* --- the parking queues ------------------------------------------------------------------- */
+
+static const char *replay_command(const relmq__traced *traced)
+{
+	return TEXT("relmq parked replay --queue %s%s",
+	    relmq__trace_word(traced->trace, traced->queue, strlen(traced->queue)), traced->operand);
+}
+
+void relmq__trace_dead_letters(relmq__traced *traced)
+{
+	relmq__trace *t = traced->trace;
+	const relmq__dead_letters *letters = &traced->search->letters;
+	const relmq__trace_id *id = traced->raw_id;
+
+	for (const relmq__dead_letter *l = letters->all; l < letters->all + letters->count; l++) {
+		if (l->id.len != id->len || memcmp(l->id.bytes, id->bytes, id->len) != 0)
+			continue;
+
+		traced->letter = l;
+		relmq__trace_turn_to(traced, "", l->queue);
+		relmq__trace_offer(traced, RELMQ__IS_PARKED, "parked",
+		    TEXT("is parked in %s.parked%s%s", relmq__trace_printable(t, l->queue, strlen(l->queue)),
+		        l->reason[0] != '\0' ? ": " : "", relmq__trace_printable(t, l->reason, strlen(l->reason))),
+		    replay_command(traced));
+	}
+	traced->letter = NULL;
+}
+
 /* --- message_failure ---------------------------------------------------------------------- */
 
 enum {
@@ -132,8 +160,17 @@ static void read_failure_row(relmq__traced *traced)
 	case RELMQ__FAILURE_PARKED:
 		if (!in_table)
 			relmq__trace_event_at(traced, F_STATE_AT, RELMQ__EVENT_PARKED, TEXT("in %s", parking));
-		relmq__trace_offer(traced, RELMQ__IS_PARKED, "parked", TEXT("is parked in %s", parking),
-		    TEXT("relmq parked replay --queue %s%s", word(traced, F_QUEUE), traced->operand));
+		if (!in_table &&
+		    relmq__trace_is_missing(traced->search, traced->queue, traced->raw_id, number(traced, F_STATE_AT)))
+			relmq__trace_offer(traced, RELMQ__IS_PARKED, "missing",
+			    TEXT(
+			        "was parked in %s, and is no longer there; no replay or drop is recorded, so another tool"
+			        " may have taken it",
+			        parking),
+			    RELMQ__TRACE_ASK_STATUS);
+		else
+			relmq__trace_offer(traced, RELMQ__IS_PARKED, "parked", TEXT("is parked in %s", parking),
+			    replay_command(traced));
 		relmq__trace_offer(traced, RELMQ__IS_LOST, "lost",
 		    TEXT("was parked in %s.parked, which the broker may have lost with the work queue",
 		        text(traced, F_QUEUE)),

@@ -1,4 +1,4 @@
-/* admin/trace/timeline/search.c - asks each table for the ids with a prefix or a key, messages in trouble first. */
+/* admin/trace/timeline/search.c - asks each table for the ids that a question stands for, messages in trouble first. */
 #include "admin/trace/timeline/search.h"
 
 #include <stdlib.h>
@@ -86,11 +86,12 @@ static void find_consumers(relmq__trace_search *s)
 	if (s->has_steps)
 		has_all = list_names(s, next_in_steps, &s->step_consumers) && has_all;
 
-	if (!has_all)
-		relmq__trace_add_note(s->trace,
-		    relmq__trace_format(
-		        s->trace, "only the first %d consumer names were searched", RELMQ__TRACE_CONSUMERS_MAX));
+	if (!has_all && relmq__trace_add_gap(s->trace, "further consumers"))
+		relmq__trace_add_note(
+		    s->trace, "only the first %d consumer names were searched", RELMQ__TRACE_CONSUMERS_MAX);
 }
+
+/* --- the list of ids ------------------------------------------------------------------------- */
 
 static int compare_ids(const void *a, const void *b)
 {
@@ -116,11 +117,10 @@ void relmq__trace_add_id(relmq__trace_search *s, const char *bytes, size_t len)
 		s->trace->more = true;
 }
 
-static void add_ids(relmq__trace_search *s, const char *table, const char *index, const char *where)
+/* `sql` selects ids, and lacks its LIMIT. */
+static void add_selected(relmq__trace_search *s, const char *sql)
 {
-	MYSQL_RES *res = relmq__trace_ask(s,
-	    relmq__trace_format(
-	        s->trace, "SELECT msg_id FROM %s FORCE INDEX (%s) WHERE %s LIMIT %d", table, index, where, LIMIT));
+	MYSQL_RES *res = relmq__trace_ask(s, relmq__trace_format(s->trace, "%s LIMIT %d", sql, LIMIT));
 	if (res == NULL)
 		return;
 
@@ -130,20 +130,86 @@ static void add_ids(relmq__trace_search *s, const char *table, const char *index
 	mysql_free_result(res);
 }
 
-/* Adds the ids that begin with `stem` and `separator`. Failed and parked messages come first, because the list may be
- * cut. */
-static void find_by_prefix(relmq__trace_search *s, const char *stem, size_t len, char separator)
+static void add_ids(relmq__trace_search *s, const char *table, const char *index, const char *where)
+{
+	add_selected(
+	    s, relmq__trace_format(s->trace, "SELECT msg_id FROM %s FORCE INDEX (%s) WHERE %s", table, index, where));
+}
+
+static void add_saga_ids(relmq__trace_search *s, const char *index, const char *where)
+{
+	if (s->has_sagas)
+		add_selected(s,
+		    relmq__trace_format(
+		        s->trace, "SELECT id FROM message_saga FORCE INDEX (%s) WHERE %s", index, where));
+}
+
+/* Each id is in hex digits, and ends with a dot: see relmq__trace_check(). */
+static void add_given_ids(relmq__trace_search *s, const char *text)
+{
+	for (size_t len; *text != '\0'; text += len + 1) {
+		char id[RELMQ__TRACE_ID_MAX];
+		len = strcspn(text, ".");
+		for (size_t i = 0; i < len; i += 2)
+			id[i / 2] = (char) strtol((char[]){ text[i], text[i + 1], '\0' }, NULL, 16);
+		relmq__trace_add_id(s, id, len / 2);
+	}
+}
+
+/* --- by the beginning of the id -------------------------------------------------------------- */
+
+typedef struct prefixes {
+	struct prefix {
+		const char *stem;
+		size_t len;
+		char separator; /* follows the stem */
+	} all[RELMQ__TRACE_MESSAGES_MAX + 2];
+	size_t count;
+	size_t searched; /* the first ones */
+} prefixes;
+
+static bool has_prefix(const prefixes *list, const char *id, size_t len)
+{
+	for (const struct prefix *p = list->all; p < list->all + list->count; p++)
+		if (len > p->len && id[p->len] == p->separator && memcmp(id, p->stem, p->len) == 0)
+			return true;
+	return false;
+}
+
+/* The SQL condition that `column` begins with one of the prefixes that are not searched yet. */
+static const char *in_ranges(relmq__trace *t, const prefixes *list, const char *column)
+{
+	relmq__buf sql = {};
+
+	for (size_t i = list->searched; i < list->count; i++) {
+		const struct prefix *p = &list->all[i];
+		char bound[RELMQ__TRACE_ID_MAX + 1];
+		memcpy(bound, p->stem, p->len);
+
+		bound[p->len] = p->separator;
+		const char *from = relmq__trace_literal(t, bound, p->len + 1);
+		bound[p->len]++;
+		relmq__buf_addf(&sql, "%s%s >= %s AND %s < %s", i == list->searched ? "(" : " OR ", column, from,
+		    column, relmq__trace_literal(t, bound, p->len + 1));
+	}
+
+	relmq__buf_adds(&sql, ")");
+	return relmq__trace_take(t, &sql);
+}
+
+/* Failed and parked messages come first, because the list may be cut. */
+static void find_by_prefixes(relmq__trace_search *s, prefixes *list)
 {
 	relmq__trace *t = s->trace;
-	char prefix[RELMQ__TRACE_ID_MAX + 1];
+	if (list->searched == list->count)
+		return;
 
-	memcpy(prefix, stem, len);
-	prefix[len] = separator;
-	const char *from = relmq__trace_literal(t, prefix, len + 1);
-	prefix[len]++;
-	const char *range =
-	    relmq__trace_format(t, "msg_id >= %s AND msg_id < %s", from, relmq__trace_literal(t, prefix, len + 1));
+	const char *range = in_ranges(t, list, "msg_id");
 	const char *ranges = relmq__trace_format(t, "consumer IN (%s) AND %s", s->consumers.list, range);
+
+	for (const relmq__dead_letter *l = s->letters.all; l < s->letters.all + s->letters.count; l++)
+		if (has_prefix(list, l->id.bytes, l->id.len))
+			relmq__trace_add_id(s, l->id.bytes, l->id.len);
 
 	if (s->finder.has_failures)
 		add_ids(s, "message_failure", "msg_id", range);
@@ -153,7 +219,44 @@ static void find_by_prefix(relmq__trace_search *s, const char *stem, size_t len,
 	add_ids(s, "message_inbox", "PRIMARY", ranges);
 	if (s->finder.has_actions)
 		add_ids(s, "message_action", "msg_id", range);
+	add_saga_ids(s, "PRIMARY", in_ranges(t, list, "id"));
+
+	list->searched = list->count;
 }
+
+/* "ID/2" also stands for "ID/2.TAG": see outbox/parent.h. */
+static bool ends_in_number(const char *id)
+{
+	const char *slash = strrchr(id, '/');
+	return slash != NULL && strspn(slash + 1, "0123456789") == strlen(slash + 1);
+}
+
+static void find_by_id(relmq__trace_search *s, prefixes *list, const char *id)
+{
+	const size_t len = strlen(id);
+	const bool is_prefix = id[len - 1] == '/';
+
+	if (!is_prefix)
+		relmq__trace_add_id(s, id, len);
+	list->all[list->count++] = (struct prefix){ id, is_prefix ? len - 1 : len, '/' };
+	if (!is_prefix && ends_in_number(id))
+		list->all[list->count++] = (struct prefix){ id, len, '.' };
+	find_by_prefixes(s, list);
+}
+
+/* What a handler or a saga sends has the id of its cause as a prefix, and often no key. */
+static void find_consequences(relmq__trace_search *s, prefixes *list)
+{
+	for (const relmq__trace_id *id = s->ids; id < s->ids + s->id_count; id++) {
+		const bool is_searched = s->question->as_id && id->len == strlen(s->question->value) &&
+		    memcmp(id->bytes, s->question->value, id->len) == 0;
+		if (!is_searched && !has_prefix(list, id->bytes, id->len))
+			list->all[list->count++] = (struct prefix){ id->bytes, id->len, '/' };
+	}
+	find_by_prefixes(s, list);
+}
+
+/* --- by key ---------------------------------------------------------------------------------- */
 
 /* The outbox has no index on the key. The server reads the key's shard in the index `ready`, which has the key's hash,
  * and then only the rows with that hash. */
@@ -167,11 +270,26 @@ static void find_rows_of_key(relmq__trace_search *s, const char *key, int status
 	add_ids(s, rows, "PRIMARY", relmq__trace_format(t, "o.id = k.id AND business_key = %s", key));
 }
 
-static void find_by_key(relmq__trace_search *s, const char *what)
+static void find_in_letters(relmq__trace_search *s)
 {
 	relmq__trace *t = s->trace;
-	const char *key = relmq__trace_literal(t, what, strlen(what));
 
+	for (const relmq__dead_letter *l = s->letters.all; l < s->letters.all + s->letters.count; l++) {
+		if (l->has_value && l->id.len > 0)
+			relmq__trace_add_id(s, l->id.bytes, l->id.len);
+		else if (l->has_value)
+			relmq__trace_message_without_id(s, l->queue,
+			    relmq__trace_format(t, "%s.parked", relmq__trace_printable(t, l->queue, strlen(l->queue))),
+			    relmq__trace_printable(t, l->reason, strlen(l->reason)));
+	}
+}
+
+static void find_unfinished_by_key(relmq__trace_search *s, const char *value)
+{
+	relmq__trace *t = s->trace;
+	const char *key = relmq__trace_literal(t, value, strlen(value));
+
+	find_in_letters(s);
 	find_rows_of_key(s, key, RELMQ__FAILED, "ASC");
 	add_ids(s, "message_deferred", "PRIMARY",
 	    relmq__trace_format(t, "consumer IN (%s) AND business_key = %s", s->consumers.list, key));
@@ -181,79 +299,100 @@ static void find_by_key(relmq__trace_search *s, const char *what)
 	add_ids(s, "message_parked", "business_key", relmq__trace_format(t, "business_key = %s ORDER BY id DESC", key));
 
 	find_rows_of_key(s, key, RELMQ__ABANDONED, "DESC");
+	relmq__trace_find_in_contents(s);
 	find_rows_of_key(s, key, RELMQ__PENDING, "ASC");
 	find_rows_of_key(s, key, RELMQ__SCHEDULED, "ASC");
-	find_rows_of_key(s, key, RELMQ__SENT, "DESC");
-
-	relmq__trace_steps_of_key(s, what);
-	if (s->has_once_per)
-		relmq__trace_find_in_history(s, what);
+	add_saga_ids(
+	    s, "business_key", relmq__trace_format(t, "business_key = %s ORDER BY business_key DESC, id DESC", key));
 }
 
-/* "ID/2" also stands for "ID/2.TAG": see outbox/parent.h. */
-static bool ends_in_number(const char *id)
+static void find_finished_by_key(relmq__trace_search *s, const char *value)
 {
-	const char *slash = strrchr(id, '/');
-	return slash != NULL && strspn(slash + 1, "0123456789") == strlen(slash + 1);
-}
+	relmq__trace_id entity = { .len = strlen(value) };
+	memcpy(entity.bytes, value, entity.len);
 
-void relmq__trace_find(relmq__trace_search *s, const char *what, bool by_key)
-{
-	size_t len = strlen(what);
-
-	find_consumers(s);
-	if (by_key) {
-		find_by_key(s, what);
-	} else if (what[len - 1] == '/') {
-		find_by_prefix(s, what, len - 1, '/');
-	} else {
-		relmq__trace_add_id(s, what, len);
-		find_by_prefix(s, what, len, '/');
-		if (ends_in_number(what))
-			find_by_prefix(s, what, len, '.');
+	find_rows_of_key(s, relmq__trace_literal(s->trace, value, entity.len), RELMQ__SENT, "DESC");
+	relmq__trace_steps_of_entity(s, &entity);
+	if (s->has_once_per) {
+		relmq__trace_find_part_in_history(s, value);
+		relmq__trace_find_in_history(s, value);
 	}
-
-	qsort(s->ids, s->id_count, sizeof(s->ids[0]), compare_ids);
 }
 
-/* The SQL condition for the sagas that `what` may mean. A saga's messages are named ID/SAGA/..., and ID may itself
- * contain slashes, so each slash is tried. */
-static const char *saga_ids(relmq__trace *t, const char *what)
+/* --- sagas ----------------------------------------------------------------------------------- */
+
+/* A saga's messages are named ID/SAGA/..., and ID may itself contain slashes, so each slash is tried. */
+static void add_possible_sagas(relmq__buf *where, relmq__trace *t, const char *id, size_t len)
 {
-	size_t len = strlen(what);
-	const char *whole = relmq__trace_literal(t, what, len);
-	const char *beyond = relmq__trace_format(t, "%.*s%c", (int) len - 1, what, '/' + 1);
-	relmq__buf where = { 0 };
+	const char *end = id + len;
 
-	if (what[len - 1] == '/')
-		relmq__buf_addf(
-		    &where, "(id >= %s AND id < %s)", whole, relmq__trace_literal(t, beyond, strlen(beyond)));
-	else
-		relmq__buf_addf(&where, "id = %s", whole);
-
-	for (const char *slash = strchr(what, '/'); slash != NULL; slash = strchr(slash + 1, '/'))
-		relmq__buf_addf(&where, " OR (id = %s AND name = %s)",
-		    relmq__trace_literal(t, what, (size_t) (slash - what)),
-		    relmq__trace_literal(t, slash + 1, strcspn(slash + 1, "/")));
-	return relmq__trace_take(t, &where);
+	for (const char *slash = memchr(id, '/', len), *next; slash != NULL; slash = next) {
+		next = memchr(slash + 1, '/', (size_t) (end - slash - 1));
+		relmq__buf_addf(where, "%s(id = %s AND name = %s)", where->len > 0 ? " OR " : "",
+		    relmq__trace_literal(t, id, (size_t) (slash - id)),
+		    relmq__trace_literal(t, slash + 1, (size_t) ((next != NULL ? next : end) - slash - 1)));
+	}
 }
 
-void relmq__trace_find_sagas(relmq__trace_search *s, const char *what, bool by_key, relmq__sagas *out)
+/* Adds the messages that have started the sagas to which the found ones belong. */
+static void find_starts(relmq__trace_search *s)
+{
+	relmq__buf where = {};
+
+	if (s->question->as_id)
+		add_possible_sagas(&where, s->trace, s->question->value, strlen(s->question->value));
+	for (const relmq__trace_id *id = s->ids; id < s->ids + s->id_count; id++)
+		add_possible_sagas(&where, s->trace, id->bytes, id->len);
+
+	const char *condition = relmq__trace_take(s->trace, &where);
+	if (condition[0] != '\0')
+		add_saga_ids(s, "PRIMARY", condition);
+}
+
+/* Open sagas come first, because the list may be cut. */
+void relmq__trace_add_sagas(relmq__trace_search *s)
 {
 	relmq__trace *t = s->trace;
-	relmq__sagas_query query = { "PRIMARY", saga_ids(t, what), "id, name", NULL, RELMQ__TRACE_SAGAS_MAX + 1, true };
-	bool readable = false;
+	relmq__sagas found = {};
+	relmq__buf ids = {};
+	if (!s->has_sagas || s->id_count == 0)
+		return;
 
-	if (by_key) {
-		query.index = "business_key";
-		query.where = relmq__trace_format(t, "business_key = %s", relmq__trace_literal(t, what, strlen(what)));
-		query.order = "business_key DESC, id DESC, name DESC";
-	}
+	for (size_t i = 0; i < s->id_count; i++)
+		relmq__buf_addf(
+		    &ids, "%s%s", i > 0 ? "," : "", relmq__trace_literal(t, s->ids[i].bytes, s->ids[i].len));
+	const relmq__sagas_query query = { "PRIMARY", relmq__trace_format(t, "id IN (%s)", relmq__trace_take(t, &ids)),
+		relmq__trace_format(t, "state >= %d, id DESC, name", RELMQ__SAGA_DONE), NULL,
+		RELMQ__TRACE_SAGAS_MAX + 1, true };
 
-	if (s->code == RELMQ_OK)
-		s->code = relmq__schema_has(s->db, "message_saga", "state", &readable, s->err);
-	if (readable && !t->failed)
-		s->code = relmq__sagas_read(s->db, &query, out, s->err);
-	else if (s->settings->saga_count > 0)
-		relmq__trace_add_note(t, RELMQ__SAGAS_UNREADABLE);
+	if (s->code == RELMQ_OK && !t->failed)
+		s->code = relmq__sagas_read(s->db, &query, &found, s->err);
+	for (size_t i = 0; i < found.count && i < RELMQ__TRACE_SAGAS_MAX; i++)
+		relmq__trace_saga(t, &found.items[i]);
+
+	if (found.count > RELMQ__TRACE_SAGAS_MAX && relmq__trace_add_gap(t, "further sagas"))
+		relmq__trace_add_note(t, "only %d sagas are shown: trace one id", RELMQ__TRACE_SAGAS_MAX);
+	relmq__sagas_free(&found);
+}
+
+/* --- the search ------------------------------------------------------------------------------ */
+
+void relmq__trace_find(relmq__trace_search *s)
+{
+	const relmq__trace_question *q = s->question;
+	prefixes list = {};
+
+	find_consumers(s);
+	if (q->as_id)
+		find_by_id(s, &list, q->value);
+	if (q->as_key)
+		find_unfinished_by_key(s, q->value);
+	if (q->ids != NULL)
+		add_given_ids(s, q->ids);
+	if (q->as_key)
+		find_finished_by_key(s, q->value);
+
+	find_starts(s);
+	find_consequences(s, &list);
+	qsort(s->ids, s->id_count, sizeof(s->ids[0]), compare_ids);
 }

@@ -6,7 +6,8 @@
 
 #include "admin/lookup/sagas.h"
 #include "admin/lookup/where.h"
-#include "admin/trace/timeline/timeline.h"
+#include "admin/trace/timeline/trace.h"
+#include "mq/message.h"
 #include "records/waiting/deferred_state.h"
 
 enum {
@@ -31,8 +32,23 @@ typedef struct relmq__trace_names { /* of consumers */
 	const char *list; /* for SQL's IN */
 } relmq__trace_names;
 
+typedef struct relmq__dead_letter { /* a message in a parking queue; the trace owns the bytes */
+	amqp_bytes_t id;            /* empty: it has none */
+	const char *queue, *reason;
+	int64_t dead_lettered_s; /* see ladder/parked.h */
+	bool has_value;          /* that the question asks for, as its key or for once_per */
+} relmq__dead_letter;
+
+typedef struct relmq__dead_letters { /* all that were read */
+	relmq__dead_letter *all;
+	size_t count, room;
+	int64_t read_us; /* before the first was read, by the database's clock */
+	bool *is_whole;  /* for each of dlx.queues: its parking queue has no other messages; NULL: none was read */
+} relmq__dead_letters;
+
 typedef struct relmq__trace_search {
 	relmq__trace *trace;
+	const relmq__trace_question *question;
 	relmq__db *db;
 	const relmq__settings *settings;
 	relmq_code code; /* the first failure, after which no statement is sent */
@@ -40,11 +56,12 @@ typedef struct relmq__trace_search {
 	relmq__finder finder;
 	const char *msg_id_index; /* the index of message_outbox to force for msg_id; see outbox/indexes.h */
 	int64_t now_us;
-	int64_t since_ms;                  /* see relmq__trace_read_key() */
 	relmq__trace_names consumers;      /* in message_inbox and message_deferred */
 	relmq__trace_names step_consumers; /* in message_step; none if that table cannot be read */
 	relmq__trace_id ids[RELMQ__TRACE_MESSAGES_MAX];
 	size_t id_count;
+	relmq__dead_letters letters;
+	bool has_sagas;      /* message_saga can be read */
 	bool has_sought;     /* message_sought can be read */
 	bool has_once_per;   /* the columns of addition 32 can be read in message_inbox */
 	bool has_steps;      /* message_step can be read */
@@ -58,21 +75,60 @@ MYSQL_RES *relmq__trace_ask(relmq__trace_search *s, const char *sql);
 const char *relmq__trace_literal(relmq__trace *t, const char *bytes, size_t len);
 /** Adds an id to `ids`, unless it is there. Sets the trace's `more` if there is no room. */
 void relmq__trace_add_id(relmq__trace_search *s, const char *bytes, size_t len);
-/** Finds the ids that the id, prefix or key `what` stands for, and sets the names and `ids`. For a key, also adds
- *  its steps to the trace. `what` has 1 to RELMQ__TRACE_ID_MAX bytes. */
-void relmq__trace_find(relmq__trace_search *s, const char *what, bool by_key);
-/** Appends the sagas whose id, prefix or key is `what`, and the saga to which a message with the id `what` belongs.
- *  Stops at one more than RELMQ__TRACE_SAGAS_MAX. */
-void relmq__trace_find_sagas(relmq__trace_search *s, const char *what, bool by_key, relmq__sagas *out);
+/** Sets the names, and the `ids` that the question stands for: those that match, those of their sagas, and all that
+ *  follow from these. For a key, also adds its steps to the trace. */
+void relmq__trace_find(relmq__trace_search *s);
+/** Adds the sagas that the messages of `ids` have started to the trace. */
+void relmq__trace_add_sagas(relmq__trace_search *s);
 /** Turns the rows of one id into events and places. Adds nothing if no table knows the id. */
 void relmq__trace_message(relmq__trace_search *s, const relmq__trace_id *id);
+
+/** Adds the place of a parked message that has no id, and so no rows. `place` and `reason` are printable. */
+void relmq__trace_message_without_id(relmq__trace_search *s, const char *queue, const char *place, const char *reason);
+
+/* --- trace.c --------------------------------------------------------------------------------- */
+
+/** RELMQ_EINVAL: the question is not as trace.h describes it. */
+[[nodiscard]] relmq_code relmq__trace_check(const relmq__trace_question *q, relmq__error *err);
+/** Adds what the database and the parking queues know to a trace, which may have the paths of other services. With
+ *  `knows_all_paths`, a queue of the database that no path names is a gap. */
+[[nodiscard]] relmq_code relmq__trace_add_own(relmq__trace *t, relmq__db *db, const relmq__settings *s,
+    const relmq__trace_question *q, bool knows_all_paths, relmq__error *err);
+/** Ends a trace: adds the state "unknown" if nothing was found, and the verdict. RELMQ_ENOMEM. */
+[[nodiscard]] relmq_code relmq__trace_conclude(
+    relmq__trace *t, const relmq__settings *s, const relmq__trace_question *q, relmq__error *err);
+
+/* --- paths.c --------------------------------------------------------------------------------- */
+
+/** Adds the configured queues and their paths to the trace. */
+void relmq__trace_add_own_paths(relmq__trace *t, const relmq__settings *s);
+/** Whether the message has the value as its business key, or where a path of `queue` leads. NULL: of any queue. Each
+ *  part of a once_per counts, and so does the whole. */
+bool relmq__trace_has_value(const relmq__trace *t, const char *queue, relmq__msg *msg, const char *value);
+
+/* --- contents.c ------------------------------------------------------------------------------ */
+
+/** Reads the messages that wait or are parked in a table, and adds those that have the question's value to `ids`. Adds
+ *  a gap for a table with too many. */
+void relmq__trace_find_in_contents(relmq__trace_search *s);
+
+/* --- broker.c -------------------------------------------------------------------------------- */
+
+/** Reads the parking queues into `letters`, and gives all messages back. Adds a gap for each that was not read whole,
+ *  and for each work queue with messages. Call outside a transaction. */
+void relmq__trace_read_broker(relmq__trace_search *s);
+/** Is it certain that the parking queue of `queue` lacks a message that was parked at `parked_us`? */
+bool relmq__trace_is_missing(
+    const relmq__trace_search *s, const char *queue, const relmq__trace_id *id, int64_t parked_us);
 
 /* --- history.c ------------------------------------------------------------------------------- */
 
 /** Adds the key's finished messages to `ids`, and the steps of its messages to the trace. Also adds the messages that
- *  once_per has dropped for one of `ids`. Adds a note if older rows were not searched. Needs `has_once_per` and the
+ *  once_per has dropped for one of `ids`. Adds a gap if older rows were not searched. Needs `has_once_per` and the
  *  names. */
 void relmq__trace_find_in_history(relmq__trace_search *s, const char *key);
+/** Likewise adds the steps whose entity has several parts, of which one is `part`, and their messages. */
+void relmq__trace_find_part_in_history(relmq__trace_search *s, const char *part);
 
 /* --- steps.c --------------------------------------------------------------------------------- */
 
@@ -80,8 +136,8 @@ void relmq__trace_find_in_history(relmq__trace_search *s, const char *key);
 
 /** The steps whose entity is the id, as is the default in relmq/step.h. */
 void relmq__trace_steps_of_id(relmq__trace_search *s, const relmq__trace_id *id);
-/** The steps whose entity is the key. Adds the messages that they name to `ids`. */
-void relmq__trace_steps_of_key(relmq__trace_search *s, const char *key);
+/** The steps of an entity. Adds the messages that they name to `ids`. */
+void relmq__trace_steps_of_entity(relmq__trace_search *s, const relmq__trace_id *entity);
 /** Those steps of an entity that messages with the key have taken. Adds these messages to `ids`. */
 void relmq__trace_steps_with_key(relmq__trace_search *s, const relmq__trace_id *entity, const char *key);
 

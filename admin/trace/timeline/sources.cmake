@@ -1,8 +1,11 @@
 list(APPEND relmq_admin_sources
+    admin/trace/timeline/broker.c
     admin/trace/timeline/command.c
+    admin/trace/timeline/contents.c
     admin/trace/timeline/history.c
     admin/trace/timeline/json.c
     admin/trace/timeline/message.c
+    admin/trace/timeline/paths.c
     admin/trace/timeline/rows.c
     admin/trace/timeline/rows_deferred.c
     admin/trace/timeline/rows_failed.c
@@ -13,4 +16,5 @@ list(APPEND relmq_admin_sources
     admin/trace/timeline/services.c
     admin/trace/timeline/steps.c
     admin/trace/timeline/timeline.c
-    admin/trace/timeline/trace.c)
+    admin/trace/timeline/trace.c
+    admin/trace/timeline/verdict.c)

@@ -59,6 +59,8 @@ static void read_steps(relmq__trace_search *s, const relmq__trace_id *entity, co
 	for (MYSQL_ROW row; res != NULL && (row = mysql_fetch_row(res)) != NULL;) {
 		const unsigned long *lengths = mysql_fetch_lengths(res);
 		const relmq__trace_event e = event_of(t, shown, row, lengths);
+		if (follows && row[MSG_ID] != NULL)
+			relmq__trace_add_id(s, row[MSG_ID], lengths[MSG_ID]);
 		if (is_shown(t, &e))
 			continue;
 
@@ -69,8 +71,6 @@ static void read_steps(relmq__trace_search *s, const relmq__trace_id *entity, co
 
 		t->step_count++;
 		relmq__trace_add_event(t, &e);
-		if (follows && row[MSG_ID] != NULL)
-			relmq__trace_add_id(s, row[MSG_ID], lengths[MSG_ID]);
 	}
 	mysql_free_result(res);
 }
@@ -80,11 +80,9 @@ void relmq__trace_steps_of_id(relmq__trace_search *s, const relmq__trace_id *id)
 	read_steps(s, id, "TRUE", false);
 }
 
-void relmq__trace_steps_of_key(relmq__trace_search *s, const char *key)
+void relmq__trace_steps_of_entity(relmq__trace_search *s, const relmq__trace_id *entity)
 {
-	relmq__trace_id entity = { .len = strlen(key) };
-	memcpy(entity.bytes, key, entity.len);
-	read_steps(s, &entity, "TRUE", true);
+	read_steps(s, entity, "TRUE", true);
 }
 
 void relmq__trace_steps_with_key(relmq__trace_search *s, const relmq__trace_id *entity, const char *key)

@@ -173,6 +173,31 @@ void relmq__trace_add_note(relmq__trace *t, const char *fmt, ...)
 	t->notes = notes;
 }
 
+bool relmq__trace_add_gap(relmq__trace *t, const char *place)
+{
+	for (size_t i = 0; i < t->gap_count; i++)
+		if (strcmp(t->gaps[i], place) == 0)
+			return false;
+
+	const char **gaps = grow(t, t->gaps, t->gap_count, sizeof(*gaps));
+	if (gaps == NULL)
+		return false;
+
+	gaps[t->gap_count++] = place;
+	t->gaps = gaps;
+	return true;
+}
+
+void relmq__trace_add_path(relmq__trace *t, relmq__trace_path path)
+{
+	relmq__trace_path *paths = grow(t, t->paths, t->path_count, sizeof(*paths));
+	if (paths == NULL)
+		return;
+
+	paths[t->path_count++] = path;
+	t->paths = paths;
+}
+
 void relmq__trace_free(relmq__trace *t)
 {
 	while (t->texts != NULL) {
@@ -184,6 +209,7 @@ void relmq__trace_free(relmq__trace *t)
 	free(t->events);
 	free(t->states);
 	free(t->notes);
-	relmq__layouts_free(&t->layouts);
+	free(t->gaps);
+	free(t->paths);
 	*t = (relmq__trace){ 0 };
 }

@@ -8,7 +8,6 @@
 
 #include "admin/lookup/state.h"
 #include "base/buf.h"
-#include "records/queues/layout.h"
 
 #define RELMQ__TRACE_ASK_STATUS "relmq status --problems" /* the command of a message that may lie in a queue */
 
@@ -70,7 +69,32 @@ typedef struct relmq__trace_state {
 	const char *duplicate_of; /* in the state "duplicate": the message that came first, or ""; otherwise NULL */
 	relmq__message_state is;  /* what `state` words; UNKNOWN for a saga, and at another service */
 	const char *advice; /* a sentence of base/sentence.h, which the added state has at the end of `text`; or NULL */
+	const char *waits_for; /* the message of its key that must run first; or NULL */
 } relmq__trace_state;
+
+/* A queue that was searched, and where it finds a value in its messages. */
+typedef struct relmq__trace_path {
+	const char *queue;
+	const char *from;    /* the text of its once_per, key_from or id_from; "": the entry only names the queue */
+	const char *service; /* that has the queue; NULL: this one */
+} relmq__trace_path;
+
+/* Each outcome's constant, and its name in JSON. */
+#define RELMQ__OUTCOME_LIST(X)    \
+	X(NOT_FOUND, "not-found") \
+	X(FAILED, "failed")       \
+	X(WAITING, "waiting")     \
+	X(NOT_KNOWN, "not-known") \
+	X(UNDONE, "undone")       \
+	X(DONE, "done")
+
+/* clang-format off */
+typedef enum relmq__trace_outcome { /* of all messages of a trace together: the first that holds for one of them */
+#define X(constant, name) RELMQ__TRACED_##constant,
+	RELMQ__OUTCOME_LIST(X)
+#undef X
+} relmq__trace_outcome;
+/* clang-format on */
 
 typedef struct relmq__trace {
 	relmq__trace_event *events; /* oldest first */
@@ -79,11 +103,17 @@ typedef struct relmq__trace {
 	size_t state_count;
 	const char **notes; /* sentences about what the trace could not see */
 	size_t note_count;
+	const char **gaps; /* short names of the places that were not searched; a note says why */
+	size_t gap_count;
+	relmq__trace_path *paths;
+	size_t path_count;
 	size_t message_count, saga_count, step_count; /* all 0: nothing was found */
-	bool more;                                    /* more messages match than the trace has */
-	bool in_broker;         /* the message may lie in a work queue: relmq__trace_count_queues() tells more */
-	bool failed;            /* out of memory */
-	relmq__layouts layouts; /* the queues' partitions; read only if `in_broker` */
+	relmq__trace_outcome outcome;
+	const char *verdict;  /* the outcome, the places and the gaps, in one line */
+	int64_t retention_ms; /* the shortest time for which this database keeps ids; 0: not known */
+	bool more;            /* more messages match than the trace has */
+	bool has_unsent;      /* this database's outbox has rows that wait */
+	bool failed;          /* out of memory */
 	struct relmq__trace_text *texts;
 } relmq__trace;
 
@@ -115,5 +145,14 @@ void relmq__trace_add_event(relmq__trace *t, const relmq__trace_event *event);
 void relmq__trace_add_state(relmq__trace *t, const relmq__trace_state *state);
 /** `fmt` is a format of base/sentence.h. */
 void relmq__trace_add_note(relmq__trace *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/** Records that `place`, which the trace owns or which is static, was not searched. False: that is recorded already.
+ *  The caller adds a note with the cause. */
+bool relmq__trace_add_gap(relmq__trace *t, const char *place);
+void relmq__trace_add_path(relmq__trace *t, relmq__trace_path path);
+
+/* --- verdict.c ------------------------------------------------------------------------------- */
+
+/** Sets `outcome` and `verdict` from the states and the gaps. `subject` is what was asked for, as printable text. */
+void relmq__trace_judge(relmq__trace *t, const char *subject);
 
 #endif

@@ -1,5 +1,5 @@
-/* admin/trace/timeline/trace.h - reads the timeline of a message, for `relmq trace` and the page. A trace reads bounded
- * ranges of indexes, reads no payload, and takes no message from the broker. */
+/* admin/trace/timeline/trace.h - finds all messages of an id, a business key or a value of once_per, and reads their
+ * timeline, for `relmq trace` and the page. A trace changes nothing, and shows no payload. */
 #ifndef RELMQ_ADMIN_TRACE_TIMELINE_TRACE_H
 #define RELMQ_ADMIN_TRACE_TIMELINE_TRACE_H
 
@@ -7,19 +7,37 @@
 #include "admin/trace/timeline/timeline.h"
 #include "db/session.h"
 
-/** Traces a business key, or else an id with the messages that its handlers wrote, or else (`what` ends in '/') all ids
- *  with that prefix. Free `t` also after a failure. RELMQ_EINVAL: `what` does not have 1 to 255 bytes. */
-[[nodiscard]] relmq_code relmq__trace_read(
-    relmq__trace *t, relmq__db *db, const relmq__settings *s, const char *what, bool by_key, relmq__error *err);
-/** The same for a business key. The search for its finished messages and steps has a bound, but goes back at least
- *  `since_ms`, however long that takes. relmq__trace_read() passes 0. */
-[[nodiscard]] relmq_code relmq__trace_read_key(
-    relmq__trace *t, relmq__db *db, const relmq__settings *s, const char *key, int64_t since_ms, relmq__error *err);
-/** Optional. If `in_broker`, connects to the broker and adds a note with the ready messages of each work queue. */
-void relmq__trace_count_queues(relmq__trace *t, const relmq__settings *s);
-/** Optional, before relmq__trace_count_queues(). Adds what the configured services know, or a note for each that does
- *  not answer. Blocks for the longest of their time-outs at most. */
-void relmq__trace_ask_services(relmq__trace *t, const relmq__settings *s, const char *what, bool by_key);
+typedef struct relmq__trace_question {
+	const char *value; /* 1 to 255 bytes; may be "" if there are `ids` */
+	bool as_id;        /* a message's id; or, if it ends in '/', the prefix of ids */
+	bool as_key;       /* a business key, or a value of once_per */
+	const char *ids;   /* NULL, or further ids to trace: each in hex digits, and followed by a dot */
+	int64_t since_ms;  /* finished messages are searched at least so far back, however long that takes */
+	bool is_patient;   /* no request waits for the answer, so the bounds are wider */
+} relmq__trace_question;
+
+/* How a trace gets a session with the database. It holds none while it waits for other services, which may be asking
+ * this one at the same moment. */
+typedef struct relmq__trace_sessions {
+	relmq_code (*open)(void *arg, relmq__db *db, relmq__error *err);
+	void (*close)(void *arg, relmq__db *db); /* after each open() that has succeeded */
+	void *arg;
+} relmq__trace_sessions;
+
+/* Free `t` also after a failure of these three functions. RELMQ_EINVAL: the question is not as described above. */
+
+/** Searches the database, the parking queues and all configured services. Waits for the services twice, each time for
+ *  the longest of their time-outs at most. */
+[[nodiscard]] relmq_code relmq__trace_everywhere(relmq__trace *t, const relmq__settings *s,
+    const relmq__trace_question *q, const relmq__trace_sessions *sessions, relmq__error *err);
+/** Searches the database and the parking queues, for another service that has asked. */
+[[nodiscard]] relmq_code relmq__trace_here(
+    relmq__trace *t, relmq__db *db, const relmq__settings *s, const relmq__trace_question *q, relmq__error *err);
+/** Reads only what the tables know of an id, and of the messages that follow from it. */
+[[nodiscard]] relmq_code relmq__trace_id_in_tables(
+    relmq__trace *t, relmq__db *db, const relmq__settings *s, const char *id, relmq__error *err);
+#define relmq__trace_read(t, db, s, id, by_key, err) relmq__trace_id_in_tables(t, db, s, id, err)
+
 /** `for_service`: as the answer to RELMQ__ASK_TRACE. */
 void relmq__trace_json(const relmq__trace *t, bool for_service, relmq__buf *b);
 

@@ -2,6 +2,7 @@
 #ifndef RELMQ_RECORDS_MESSAGE_STEP_ROW_H
 #define RELMQ_RECORDS_MESSAGE_STEP_ROW_H
 
+#include "base/buf.h"
 #include "records/message/inbox.h"
 
 /* Begins the name of a step of relmq/step.h while its function runs; a random number follows. So a function that
@@ -11,6 +12,17 @@
 /* With once_per, the step of a message that has neither a type nor an event's routing key. Rows store it, so it must
  * never change. */
 #define RELMQ__STEP_WITHOUT_TYPE "(no type)"
+
+/** The parts of a once_per are joined by slashes. A backslash before their own slashes and backslashes keeps "a/b" and
+ *  "c" apart from "a" and "b/c". Rows store the result, so its form must never change. */
+static inline void relmq__entity_add_part(relmq__buf *entity, const char *part, size_t len)
+{
+	relmq__buf_adds(entity, entity->len > 0 ? "/" : "");
+	for (size_t i = 0; i < len; i++) {
+		relmq__buf_adds(entity, part[i] == '/' || part[i] == '\\' ? "\\" : "");
+		relmq__buf_add(entity, &part[i], 1);
+	}
+}
 
 /* Joins the row `s` of message_step to the row `i` of message_inbox for the message that it names, if there is one. */
 #define RELMQ__SQL_JOIN_STEPS_MESSAGE \
