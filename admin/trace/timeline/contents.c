@@ -11,7 +11,7 @@
 
 enum { PAGE_ROWS = 100, BOUND_ROWS = 20'000 /* of each list */, BOUND_MS = 1000 /* of all */, PATIENCE = 10 };
 
-enum { ROW, MSG_ID, QUEUE, PROPERTIES, HEADERS, PAYLOAD, EXCHANGE, REASON = EXCHANGE };
+enum { ROW, MSG_ID, QUEUE, PROPERTIES, HEADERS, PAYLOAD, EXCHANGE, KEY, REASON = EXCHANGE };
 
 typedef struct list {
 	const char *name;   /* for people */
@@ -28,6 +28,7 @@ static const char *read_unsent(
 {
 	relmq__item item = {};
 	const relmq__row_columns columns = { .msg_id = { row[MSG_ID], lengths[MSG_ID] },
+		.business_key = { row[KEY], lengths[KEY] },
 		.exchange = { row[EXCHANGE], lengths[EXCHANGE] },
 		.routing_key = { row[QUEUE], lengths[QUEUE] },
 		.headers = { row[HEADERS], lengths[HEADERS] },
@@ -71,8 +72,9 @@ static const char *read_parked(
 	return row[QUEUE];
 }
 
-#define SELECT_UNSENT \
-	"SELECT id, msg_id, routing_key, properties, headers, payload, exchange FROM message_outbox FORCE INDEX (PRIMARY) WHERE id"
+#define SELECT_UNSENT                                                                          \
+	"SELECT id, msg_id, routing_key, properties, headers, payload, exchange, business_key" \
+	" FROM message_outbox FORCE INDEX (PRIMARY) WHERE id"
 #define SELECT_PARKED \
 	"SELECT id, msg_id, queue, properties, headers, payload, reason FROM message_parked FORCE INDEX (PRIMARY) WHERE"
 
