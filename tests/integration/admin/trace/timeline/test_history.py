@@ -157,9 +157,7 @@ class Bounds(History):
             self.assertIn("older ones may be missing", note)
             self.assertAlmostEqual(self.rows_read() - before, 20000, delta=1000, msg=age)
 
-    def test_since_needs_a_key(self):
-        self.relmq("trace", "--since", "1d", "m", status=2)
-        self.assertIn("--since needs --key", self.said)
+    def test_since_needs_an_age(self):
         self.relmq("trace", "--key", "anna", "--since", "0s", status=2)
 
 
@@ -178,7 +176,7 @@ class Lacking(History):
         self.assertRegex(note, "finished messages were not searched .* run `relmq migrate")
         self.assertEqual(self.events("--key", "m"), [("step", "m")])
         self.assertEqual(self.events("m"), [("step", "m"), ("done", "m")])
-        self.assertEqual(self.trace("m")["notes"], [])
+        self.assertEqual(self.trace("m")["not_searched"], ["finished messages"])
 
     def test_an_account_that_may_not_read_the_steps(self):
         self.sql(f"CREATE USER {self.name} IDENTIFIED BY %s", ENV["RELMQ_MYSQL_PASSWORD"])

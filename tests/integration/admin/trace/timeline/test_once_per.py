@@ -83,7 +83,8 @@ class WithoutBroker(Tracing):
         self.send("second")
         self.assertIn("claimed the idempotency key the%20first", self.relmq("trace", "second"))
         self.assertCountEqual(self.outcomes("--key", "4711"),
-                              [("claimed", "second"), ("step", "second"), ("done", "second")])
+                              [("started", "the first"), ("failed", "the first"), ("parked", "the first"),
+                               ("claimed", "second"), ("step", "second"), ("done", "second")])
 
 
 class WithBroker(Audited):

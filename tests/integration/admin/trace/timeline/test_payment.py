@@ -128,12 +128,12 @@ class WithoutBroker(Payments):
         self.write("m5", 1, to=("", "loyalty"), tenant="c/5004")
 
         self.start("relmq-publisher")
-        self.until_count("message_deferred", 5)
+        self.until_sql("SELECT COUNT(*) FROM message_deferred", 5)
         self.assertEqual(self.places("5004"),
                          [("m1", "ledger", "waiting"), ("m2", "loyalty", "waiting"), ("m3", "loyalty", "waiting")])
 
         self.start("relmq-consumer")
-        self.until_count("message_deferred", 0)
+        self.until_sql("SELECT COUNT(*) FROM message_deferred", 0)
         for value in "5004", "a/b", r"a\/b/5004":
             self.assertCountEqual([place[1:] for place in self.places(value)],
                                   [("ledger", "parked"), ("loyalty", "done"), ("loyalty", "duplicate")], value)
@@ -152,7 +152,7 @@ class WithoutBroker(Payments):
         whole = self.places("start")
         (undo,) = [msg_id for msg_id, consumer, _ in whole if consumer == "ledger.undo"]
         self.assertEqual((self.places("anna"), self.places(undo)), (whole, whole))
-        self.assertIn("anna was undone: undone in saga pay; given up in mail; ", self.relmq("trace", "anna"))
+        self.assertIn("anna was undone: undone in saga pay; 2 left out in mail, mail.undo; ", self.relmq("trace", "anna"))
 
 
 class TwoServices(Payments):
