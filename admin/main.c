@@ -50,12 +50,12 @@ static const relmq__command commands[] = {
 	{ "adopt", "[OPTION]... DATABASE.TABLE", "send the rows of an outbox table that the application already writes",
 	    .run = relmq__admin_adopt, .options = relmq__usage_adopt_options },
 	{ "status", "[OPTION]... [PROBLEM]...",
-	    "show problems, and the state of outbox, relays, queues and inbox; a PROBLEM, such as parked, means "
+	    "show problems, a line for each part, and details of what is not well; a PROBLEM, such as parked, means "
 	    "--problems for only that problem and the causes that hide it",
 	    .run = relmq__admin_status, .options = relmq__usage_status_options, .offer = RELMQ__OFFER_PROBLEM },
-	{ "trace", "[--json] ID | PREFIX/ | --key KEY [--since DURATION]",
-	    "show what happened to a message; also where it is now, and the command that helps. Exit 1 when nothing "
-	    "is found",
+	{ "trace", "[--json] [--since DURATION] VALUE | PREFIX/ | --key KEY",
+	    "show what happened to all messages of an id, a business key or a value of once_per; also where they are "
+	    "now, and the command that helps. Exit 1 when nothing is found",
 	    .run = relmq__admin_trace, .options = relmq__usage_trace_options },
 	{ "parked", "list|show|replay|drop|export|import|watch ...",
 	    "manage the dead letters: messages that have failed for good, and wait in a parking queue or in the "

@@ -59,7 +59,8 @@ const relmq__option relmq__usage_try_options[] = {
 };
 
 const relmq__option relmq__usage_tail_options[] = {
-	{ "--since", "DURATION", .help = "begin so far in the past; default: 1m", .takes = RELMQ__TAKES_DURATION },
+	{ "--since", "DURATION", .help = "begin so far in the past; default: 1m", .takes = RELMQ__TAKES_DURATION,
+	    .is_filter = true },
 	{ "--once", .help = "show what has finished, and end" },
 	{ "--json", .help = "print a line of JSON for each message" },
 	{ 0 },

@@ -83,7 +83,8 @@ const relmq__option relmq__usage_uninstall_options[] = {
 };
 
 const relmq__option relmq__usage_purge_options[] = {
-	{ "--older-than", "DURATION", .help = "only rows of this age; required", .takes = RELMQ__TAKES_DURATION },
+	{ "--older-than", "DURATION", .help = "only rows of this age; required", .takes = RELMQ__TAKES_DURATION,
+	    .is_filter = true },
 	{ "--queue", "Q",
 	    .help = "for ids: a queue that had this name; resend skips its older messages; may be repeated",
 	    .offer = RELMQ__OFFER_QUEUE, .min = 1, .max = RELMQ__NAME_ARG_MAX },

@@ -67,7 +67,7 @@ static const char overview[] = /* at most 24 lines of 80 columns */
     "         serve, test-alert  page, metrics and alerts; send a test alert\n"
     "Develop  try                run a message through its handler, and roll back\n"
     "         send, tail         write a message; show messages as they finish\n"
-    "Watch    status             show the problems, and the state of every part\n"
+    "Watch    status             show the problems, and a line for every part\n"
     "         trace              show what happened to a message\n"
     "         reconcile, audit   compare two systems' data; find lost messages\n"
     "Repair   parked             list, correct, replay or drop dead letters\n"

@@ -10,11 +10,11 @@
 static const relmq__option filter_options[] = {
 	{ "--status", "STATE,...", .help = "only pending, sent, failed, abandoned or scheduled rows",
 	    .offer = RELMQ__OFFER_CHOICE_LIST, .choices = "pending sent failed abandoned scheduled" },
-	{ "--key", "K", .help = "only rows with this key" },
-	{ "--exchange", "X", .help = "only rows for this exchange" },
-	{ "--routing-key", "R", .help = "only rows with this routing key" },
+	{ "--key", "K", .help = "only rows with this key", .is_filter = true },
+	{ "--exchange", "X", .help = "only rows for this exchange", .is_filter = true },
+	{ "--routing-key", "R", .help = "only rows with this routing key", .is_filter = true },
 	{ "--limit", "N", .help = "at most N rows; default for list: 100", .takes = RELMQ__TAKES_NUMBER, .min = 1,
-	    .max = 1'000'000 },
+	    .max = 1'000'000, .is_filter = true },
 	{ 0 },
 };
 
@@ -70,11 +70,14 @@ const relmq__command relmq__usage_outbox_commands[] = {
 /* --- waiting ------------------------------------------------------------------------ */
 
 static const relmq__option waiting_filter_options[] = {
-	{ "--queue", "Q", .help = "only messages of this work queue", .offer = RELMQ__OFFER_QUEUE },
-	{ "--key", "K", .help = "only messages with exactly this key", .min = 1, .max = RELMQ__NAME_ARG_MAX },
-	{ "--reason", "TEXT", .help = "only messages with TEXT in their own reason", .min = 1, .max = 1024 },
+	{ "--queue", "Q", .help = "only messages of this work queue", .offer = RELMQ__OFFER_QUEUE, .is_filter = true },
+	{ "--key", "K", .help = "only messages with exactly this key", .min = 1, .max = RELMQ__NAME_ARG_MAX,
+	    .is_filter = true },
+	{ "--reason", "TEXT", .help = "only messages with TEXT in their own reason", .min = 1, .max = 1024,
+	    .is_filter = true },
 	{ "--state", "STATE", .help = "only running, retrying, service, held or waiting messages",
-	    .offer = RELMQ__OFFER_CHOICE, .choices = RELMQ__WAIT_CHOICES, .takes = RELMQ__TAKES_CHOICE },
+	    .offer = RELMQ__OFFER_CHOICE, .choices = RELMQ__WAIT_CHOICES, .takes = RELMQ__TAKES_CHOICE,
+	    .is_filter = true },
 	{ 0 },
 };
 
@@ -91,7 +94,7 @@ static const relmq__option waiting_list_options[] = {
 };
 
 static const relmq__option waiting_show_options[] = {
-	{ "--queue", "Q", .help = "only in this work queue", .offer = RELMQ__OFFER_QUEUE },
+	{ "--queue", "Q", .help = "only in this work queue", .offer = RELMQ__OFFER_QUEUE, .is_filter = true },
 	{ "--payload", .help = "print only the payload" },
 	{ 0 },
 };
@@ -119,7 +122,7 @@ const relmq__command relmq__usage_waiting_commands[] = {
 
 const relmq__option relmq__usage_saga_options[] = {
 	{ "--saga", "NAME", .help = "only this kind of saga", .offer = RELMQ__OFFER_SAGA, .min = 1,
-	    .max = RELMQ__SAGA_NAME_MAX },
+	    .max = RELMQ__SAGA_NAME_MAX, .is_filter = true },
 	{ "--json", .help = "print JSON" },
 	{ 0 },
 };
@@ -127,7 +130,7 @@ const relmq__option relmq__usage_saga_options[] = {
 static const relmq__option saga_list_options[] = {
 	{ "--stuck", .help = "only stuck sagas" },
 	{ "--state", "STATE", .help = "only running, undoing, stuck, done or undone sagas",
-	    .offer = RELMQ__OFFER_CHOICE, .choices = "running undoing stuck done undone" },
+	    .offer = RELMQ__OFFER_CHOICE, .choices = "running undoing stuck done undone", .is_filter = true },
 	{ "--limit", "N", .help = "at most N sagas; default: 50", .takes = RELMQ__TAKES_NUMBER, .min = 1,
 	    .max = 10000 },
 	{ 0 },

@@ -2,6 +2,7 @@
 #include "admin/usage/usage.h"
 
 const relmq__option relmq__usage_status_options[] = {
+	{ "--all", .help = "show every figure, also of the parts that are well" },
 	{ "--json", .help = "print JSON" },
 	{ "--problems",
 	    .help = "show only the problems; exit 1 when there is one, unless it is newer than the file's defaults and "

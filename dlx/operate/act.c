@@ -18,7 +18,17 @@
 
 static relmq__edit edit_of(const relmq__action *a)
 {
-	return (relmq__edit){ a, "the new body", .force = "forcing" };
+	return (relmq__edit){ a, "the new body", .force = "forcing", .is_typed = true };
+}
+
+/* Equal copies in a parking queue have one handle, and each item of an action names only one of them. Returns the flag
+ * in `used` of an item with this handle that no copy has used yet, or NULL. */
+static bool *unused_item(const relmq__action *a, bool *used, uint64_t handle)
+{
+	for (size_t i = 0; i < a->item_count; i++)
+		if (a->items[i] == handle && !used[i])
+			return &used[i];
+	return NULL;
 }
 
 /* --- choosing --------------------------------------------------------------------------------- */
@@ -29,6 +39,7 @@ typedef struct parked_search {
 	relmq__risk_facts facts; /* empty for a drop */
 	int64_t search_after_us; /* from when the inbox must be searched for these messages; INT64_MAX: not at all */
 	uint64_t at_risk[RELMQ__RISKS]; /* counts the messages that stay parked */
+	bool *used;                     /* for each item */
 	relmq__error edit;              /* why the edit cannot be made */
 } parked_search;
 
@@ -95,6 +106,13 @@ static void choose_one(void *arg, const char *queue, const relmq__found *m)
 {
 	parked_search *c = arg;
 	(void) queue;
+	if (c->action->item_count > 0) {
+		bool *item = unused_item(c->action, c->used, m->handle);
+		if (item == NULL)
+			return;
+		*item = true;
+	}
+
 	if (c->action->kind != RELMQ__ACT_DROP) {
 		const relmq__dead_letter letter = letter_of(c, m);
 		const relmq__overtaking order = relmq__overtaking_of(&c->facts.order, &letter);
@@ -155,12 +173,17 @@ relmq_code relmq__catalog_choose(
 		s.group = a->group;
 	}
 
+	c.used = calloc(a->item_count + 1, sizeof(*c.used));
+	if (c.used == NULL)
+		return relmq__fail_nomem(err);
+
 	relmq_code code = a->kind == RELMQ__ACT_DROP ? RELMQ_OK : check_broker(catalog, db, err);
 	if (code == RELMQ_OK && a->kind != RELMQ__ACT_DROP)
 		code = read_facts(catalog, db, s, &c, err);
 	if (code == RELMQ_OK)
 		code = relmq__catalog_search(catalog, db, &s, err);
 	relmq__risk_free(&c.facts);
+	free(c.used);
 
 	relmq__error risks = {};
 	describe_risks(&c, &risks);
@@ -190,6 +213,8 @@ typedef struct acting {
 	bool in_queue;
 	relmq__idset handles; /* of the chosen messages of the queue */
 	size_t count, left;   /* of `handles`: all, and those not met yet; later equal messages stay */
+	bool *used;           /* for each item of the action */
+	bool kept_equal;      /* a message has stayed that equals a chosen one */
 	relmq__key_turns turns;
 	bool walks_again; /* for the messages that have come before their turn */
 	volatile sig_atomic_t stop;
@@ -202,13 +227,25 @@ static relmq__decision take_one(void *arg, relmq__msg *msg, const relmq__parked 
 
 	if (a->in_queue && a->left == 0)
 		return RELMQ__ENOUGH;
-	if (a->in_queue && !relmq__idset_has(&a->handles, relmq__decided_hash(msg, what) | RELMQ__NO_ROW))
+
+	const relmq__action *action = a->mover.record->action;
+	const uint64_t handle = a->in_queue ? relmq__decided_hash(msg, what) | RELMQ__NO_ROW : 0;
+	if (a->in_queue && !relmq__idset_has(&a->handles, handle))
 		return RELMQ__KEEP;
+
+	bool *item = unused_item(action, a->used, handle);
+	if (a->in_queue && action->item_count > 0 && item == NULL) {
+		a->kept_equal = true;
+		return RELMQ__KEEP;
+	}
+
 	if (a->walks_again && !relmq__key_turns_was_held(&a->turns, queue, what->id))
 		return RELMQ__KEEP;
 	if (!relmq__key_turns_take(&a->turns, queue, what->id))
 		return RELMQ__KEEP;
 
+	if (item != NULL)
+		*item = true;
 	if (a->in_queue)
 		a->left--;
 	return a->decision;
@@ -228,7 +265,8 @@ static relmq_code move(acting *a, relmq__db *db, const relmq__chosen *chosen, si
 		rows++;
 
 	a->count = a->left = count - rows;
-	bool room = relmq__idset_init(&a->handles, a->left);
+	a->used = calloc(a->mover.record->action->item_count + 1, sizeof(*a->used));
+	bool room = a->used != NULL && relmq__idset_init(&a->handles, a->left);
 	for (size_t i = rows; i < count && room; i++)
 		room = relmq__idset_add(&a->handles, chosen[i].handle);
 
@@ -251,6 +289,7 @@ static relmq_code move(acting *a, relmq__db *db, const relmq__chosen *chosen, si
 	}
 
 	relmq__key_turns_free(&a->turns);
+	free(a->used);
 	return code;
 }
 
@@ -275,7 +314,7 @@ relmq_code relmq__catalog_act(relmq__catalog *c, relmq__record *r, const relmq__
 		code = move(&a, r->db, (const void *) selection->chosen.data, selection->found.count, err);
 	code = relmq__mover_end(&a.mover, code, err);
 
-	if (code == RELMQ_OK && r->done == selection->found.count)
+	if (code == RELMQ_OK && r->done == selection->found.count && !a.kept_equal)
 		relmq__catalog_removed(c, r->db, action->queue, last_touch, &a.handles, a.count);
 	if (a.mover.failures.failure.code != RELMQ_OK)
 		LOG_WARN(

@@ -23,6 +23,9 @@ typedef struct relmq__page_outbox {
 	const char *exchange, *routing_key; /* both NULL: all destinations */
 	uint64_t offset, seen;
 	bool ordered; /* the relays keep the order of each key */
+	/* private */
+	relmq__buf rows; /* follow the buttons, which depend on them */
+	unsigned states; /* a bit for each state that a row has */
 } relmq__page_outbox;
 
 extern const char relmq__page_outbox_columns[];
@@ -33,7 +36,10 @@ void relmq__page_outbox_end(const relmq__page_outbox *p);
 /* waiting.c: begin, then for each queue its messages and its end, then end. Exists without serve.actions too. */
 typedef struct relmq__page_waiting {
 	relmq__buf *out;
-	const char *search; /* or NULL */
+	const char *id, *key, *search; /* the whole id, the whole key, a part of the reason; NULL: any */
+	relmq__unjudged_calls unjudged;
+	relmq__buf rows;          /* follow the buttons, which depend on them */
+	bool can_retry, can_park; /* a message of the queue so far */
 	relmq__waiting_queue queue;
 	uint64_t count; /* of the queue's messages so far */
 	relmq__uncounted uncounted;

@@ -2,6 +2,8 @@
 #include <string.h>
 
 #include "admin/show/page/parts.h"
+#include "base/clock.h"
+#include "base/failpoint.h"
 #include "base/utf8.h"
 
 enum { LINK_BYTES = 48 /* of an id in a link: a UUID and a suffix */, REFRESH_S = 2, SLOW_REFRESH_S = 30 };
@@ -34,6 +36,20 @@ void relmq__page_begin(relmq__buf *out, const char *title)
 	RELMQ__HTML(out, "<main>\n");
 }
 
+/* While a slow server holds an inspection up, the page has the figures of the one before, and must say so. */
+static void write_notice(relmq__buf *out, const relmq__view *view)
+{
+	enum { LATE_MS = 10000 };
+	const int64_t age_ms = relmq__now_ms() - view->snapshot->began_ms - view->took_us / 1000;
+
+	if (age_ms > view->settings->serve.cache_ms + RELMQ_FAIL_NUMBER("page.late_ms", LATE_MS))
+		RELMQ__HTML(out,
+		    "<p id='notice' role='status' class='stale'>The database or the broker is slow to answer, so this"
+		    " page is out of date</p>");
+	else
+		RELMQ__HTML(out, "<p id='notice' role='status'></p>");
+}
+
 /* The page refreshes no faster than serve.cache, before which nothing changes. A long range refreshes more slowly,
  * because it costs a query for each request. */
 void relmq__page_begin_live(relmq__buf *out, const char *title, const relmq__view *view, const relmq__period *p)
@@ -41,8 +57,8 @@ void relmq__page_begin_live(relmq__buf *out, const char *title, const relmq__vie
 	const int least_s = p->range->step > 1 ? SLOW_REFRESH_S : REFRESH_S;
 	const int cache_s = (int) (view->settings->serve.cache_ms / 1000);
 	write_frame(out, title);
-	RELMQ__HTML(out,
-	    "<p id='notice' role='status'></p><script src='live.js' defer></script><main data-seconds='%d'>\n",
+	write_notice(out, view);
+	RELMQ__HTML(out, "<script src='live.js' defer></script><main data-seconds='%d'>\n",
 	    cache_s > least_s ? cache_s : least_s);
 }
 

@@ -61,6 +61,10 @@ static void write_search(relmq__buf *out, const relmq__browse *b, const char *qu
 	    " autocapitalize='none' spellcheck='false'><button>Search</button></form>\n",
 	    b->search);
 
+	if (b->search != NULL)
+		RELMQ__HTML(out,
+		    "<p class='quiet' id='filter'>Messages whose id, key, type, reason or body contains “%s”</p>\n",
+		    b->search);
 	if (b->note[0] == '\0')
 		return;
 
@@ -96,7 +100,7 @@ static void write_groups(relmq__buf *out, const relmq__browse *b, const char *qu
 	}
 
 	if (b->ungrouped > 0 && b->group == 0)
-		RELMQ__HTML(out, "<li><b>%s</b><p class='quiet'>have rarer reasons</p></li>\n",
+		RELMQ__HTML(out, "<li><b>%s</b><p class='quiet'>have other reasons</p></li>\n",
 		    relmq__label_count((int64_t) b->ungrouped).text);
 	RELMQ__HTML(out, "</ul></section>\n");
 }

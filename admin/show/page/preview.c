@@ -164,6 +164,13 @@ static void write_touched(relmq__buf *out, const relmq__page_draft *d)
 	const relmq__preview *p = d->preview;
 	const relmq__action *a = d->action;
 
+	relmq__buf filter = {};
+	relmq__selection_describe(&filter, a);
+	if (filter.len > 0)
+		RELMQ__HTML(out, "<p id='filter'>All %ss%s:</p>\n", kinds[a->kind].noun, filter.data);
+	out->failed = out->failed || filter.failed;
+	relmq__buf_free(&filter);
+
 	if (p->warning[0] != '\0') {
 		RELMQ__HTML(out, "<p class='card warn' id='warning'>");
 		relmq__html_prose(out, p->warning);

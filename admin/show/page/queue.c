@@ -83,7 +83,7 @@ static void write_consumers(relmq__buf *out, const relmq__snapshot *s, const rel
 
 static void write_pause(relmq__buf *out, const relmq__hand_pause *pause, int64_t clock_us)
 {
-	RELMQ__HTML(out, "<dt>Paused</dt><dd class='failure' id='pause'>");
+	RELMQ__HTML(out, "<dt>Pause</dt><dd class='failure' id='pause'>");
 	relmq__page_ago(out, pause->since_us, clock_us);
 	RELMQ__HTML(out, " by %s%s%s</dd>", pause->who, pause->why[0] != '\0' ? ": " : "", pause->why);
 }

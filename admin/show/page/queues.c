@@ -18,7 +18,7 @@ void relmq__page_queue_state(relmq__buf *out, const relmq__seen_queue *queue)
 	else if (queue->work.state == RELMQ__QUEUE_NO_LEADER)
 		RELMQ__HTML(out, "<span class='tone stop'>no leader</span>");
 	else if (relmq__seen_pause(queue) != NULL)
-		RELMQ__HTML(out, "<span class='tone warn'>paused by hand</span>");
+		RELMQ__HTML(out, "<span class='tone warn'>%s</span>", queue->is_pausing ? "pausing" : "paused by hand");
 	else if (queue->work.state != RELMQ__QUEUE_COUNTED)
 		RELMQ__HTML(out, "not known");
 	else if (queue->consumers == 0)

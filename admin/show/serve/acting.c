@@ -72,6 +72,7 @@ static relmq_code make_preview(relmq__web_routes *routes, relmq__db *db, draft *
 
 	a.token = d->token;
 	a.seal = d->preview.seal;
+	a.pattern = d->plan.action.pattern = a.group != 0 ? d->preview.pattern : NULL;
 	relmq__plan_write(&d->signed_text, &a);
 	return d->signed_text.failed ? relmq__fail_nomem(err) : code;
 }

@@ -36,7 +36,7 @@ static relmq_code show_message(relmq__web_routes *routes, relmq__db *db, relmq__
 	relmq_code code = relmq__catalog_open(routes->jobs.catalog, db, queue, item, NULL, &message, err);
 	if (code == RELMQ_OK) {
 		bool traced =
-		    relmq__trace_read(&trace, db, routes->jobs.settings, message.entry.id, false, err) == RELMQ_OK;
+		    relmq__trace_id_in_tables(&trace, db, routes->jobs.settings, message.entry.id, err) == RELMQ_OK;
 		relmq__page_message(&r->body, &message, traced ? &trace : NULL, err->text);
 	}
 
@@ -79,9 +79,15 @@ relmq_code relmq__route_waiting(relmq__web_routes *routes, relmq__db *db, relmq_
 {
 	relmq__finder finder;
 	const char *only = relmq__form_text(&r->form, "queue");
-	relmq__page_waiting page = { &r->body, .search = relmq__form_text(&r->form, "search") };
-	const relmq__waiting_filter filter = { .search = page.search, .limit = RELMQ__PAGE_ROWS + 1 };
+	relmq__page_waiting page = { &r->body, .id = relmq__form_text(&r->form, "id"),
+		.key = relmq__form_text(&r->form, "key"), .search = relmq__form_text(&r->form, "reason") };
+	char *const ids[] = { (char *) page.id };
+	const relmq__waiting_filter filter = { ids, page.id != NULL ? 1 : 0, page.key, .reason = page.search,
+		.limit = RELMQ__PAGE_ROWS + 1, .unjudged = &page.unjudged };
+
 	relmq_code code = relmq__finder_open(&finder, db, routes->inspector->settings, err);
+	if (code == RELMQ_OK && only != NULL && !relmq__waiting_queue_of(&finder, only, 0, &page.queue))
+		code = relmq__fail(err, RELMQ_EINVAL, 0, "there is no queue %s", only);
 
 	relmq__page_waiting_begin(&page, only);
 	for (size_t i = 0;

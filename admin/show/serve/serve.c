@@ -9,6 +9,7 @@
 #include "admin/health/alerts/alerts.h"
 #include "admin/show/serve/minutes.h"
 #include "admin/show/serve/routes.h"
+#include "admin/trace/actions/actions.h"
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/log.h"
@@ -65,6 +66,8 @@ static void write_minute(watcher *w, const relmq__snapshot *s)
 
 	if (db.mysql != NULL)
 		purge_actions(w, &db, s->settings->serve.action_retention_ms);
+	if (db.mysql != NULL && s->settings->serve.actions)
+		relmq__actions_follow(&db, s->settings, s->clock_us);
 	relmq__db_close(&db);
 }
 

@@ -243,14 +243,16 @@ static void add_deferred(relmq__buf *b, const relmq__snapshot *s, const relmq__d
 }
 
 /* Adds the member "paused_by_hand" if the queue is paused. */
-static void add_pause(relmq__buf *b, const relmq__hand_pause *pause)
+static void add_pause(relmq__buf *b, const relmq__seen_queue *q)
 {
+	const relmq__hand_pause *pause = relmq__seen_pause(q);
 	if (pause == NULL)
 		return;
 	relmq__json_object(b, "paused_by_hand");
 	relmq__json_time(b, "since", pause->since_us, 0);
 	relmq__json_string(b, "who", pause->who);
 	relmq__json_string(b, "why", pause->why);
+	relmq__json_bool(b, "stopped", !q->is_pausing);
 	relmq__json_end_object(b);
 }
 
@@ -276,7 +278,7 @@ static void add_queues(relmq__buf *b, const relmq__snapshot *s)
 		    b, "parked", relmq__without_broker(s) ? relmq__seen_parked(q).count : q->parking.ready);
 
 		add_partitions(b, s, q);
-		add_pause(b, relmq__seen_pause(q));
+		add_pause(b, q);
 		add_deferred(b, s, &q->deferred);
 		if (relmq__is_audited(s, q))
 			add_audit(b, &q->audit);

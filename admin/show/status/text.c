@@ -347,11 +347,15 @@ static void print_without_broker(const relmq__seen_queue *q)
 	(void) printf("%s\n", q->consumers == 0 ? ", no consumer" : "");
 }
 
-static void print_pause(const relmq__hand_pause *pause)
+static void print_pause(const relmq__seen_queue *q)
 {
+	const relmq__hand_pause *pause = relmq__seen_pause(q);
 	if (pause == NULL)
 		return;
-	(void) printf("    paused by hand %s ago", relmq__age_of(pause->lasted_ms / 1000).text);
+
+	(void) printf("    %s %s ago",
+	    q->is_pausing ? "pausing, so handlers may still run; asked for" : "paused by hand",
+	    relmq__age_of(pause->lasted_ms / 1000).text);
 	relmq__cell_put(stdout, " by ", pause->who, pause->why[0] != '\0' ? ": " : "");
 	relmq__cell_put(stdout, "", pause->why, "\n");
 }
@@ -360,7 +364,7 @@ void relmq__status_print_queue(const relmq__snapshot *s, const relmq__seen_queue
 {
 	if (relmq__without_broker(s)) {
 		print_without_broker(q);
-		print_pause(relmq__seen_pause(q));
+		print_pause(q);
 		return;
 	}
 
@@ -369,7 +373,7 @@ void relmq__status_print_queue(const relmq__snapshot *s, const relmq__seen_queue
 	else
 		print_broker_queue(&q->work, q->consumers - q->work.consumers);
 
-	print_pause(relmq__seen_pause(q));
+	print_pause(q);
 	if (!in_short || q->parking.ready != 0)
 		print_broker_queue(&q->parking, 0);
 

@@ -81,13 +81,7 @@ static void describe(relmq__buf *out, const relmq__action *a)
 	else
 		relmq__buf_addf(out, "%s %s", a->item_count > 0 ? "chosen" : "all", noun_of(a->kind));
 
-	if (a->item_count == 0) {
-		relmq__buf_adds(out, a->group != 0 ? " with one reason" : "");
-		add_name(out, "that contain", a->search != NULL && a->search[0] != '\0' ? a->search : NULL);
-		add_name(out, "for exchange", a->exchange);
-		add_name(out, "with routing key", a->routing_key);
-	}
-
+	relmq__selection_describe(out, a);
 	add_name(out, "to exchange", a->to_exchange);
 	add_name(out, "to routing key", a->to_routing_key);
 	if (a->rate > 0)

@@ -221,13 +221,18 @@ relmq_code relmq__choose_waiting(
 {
 	relmq__finder finder;
 	relmq__waiting_queue q;
-	const relmq__waiting_filter filter = { .search = a->search != NULL && a->search[0] != '\0' ? a->search : NULL,
-		.only_first = a->kind == RELMQ__ACT_RETRY_NOW && a->item_count == 0 };
+	relmq__unjudged_calls unjudged = {};
+	char *const ids[] = { (char *) a->msg_id };
+	const relmq__waiting_filter filter = { ids, a->msg_id != NULL ? 1 : 0, a->key, .reason = a->search,
+		.only_first = a->kind == RELMQ__ACT_RETRY_NOW && a->item_count == 0 && a->msg_id == NULL,
+		.unjudged = a->key != NULL ? &unjudged : NULL };
 
 	relmq_code code = find_queue(catalog, db, a, &finder, &q, err);
 	if (code == RELMQ_OK)
 		code =
 		    relmq__waiting_each(&q, &filter, offer_waiter, &(target_search){ selection, db, .action = a }, err);
+	if (unjudged.keyless > 0)
+		warn(selection, relmq__unjudged_say(&unjudged).text);
 	relmq__finder_free(&finder);
 	return code;
 }

@@ -36,7 +36,6 @@ typedef struct relmq__trace_sessions {
 /** Reads only what the tables know of an id, and of the messages that follow from it. */
 [[nodiscard]] relmq_code relmq__trace_id_in_tables(
     relmq__trace *t, relmq__db *db, const relmq__settings *s, const char *id, relmq__error *err);
-#define relmq__trace_read(t, db, s, id, by_key, err) relmq__trace_id_in_tables(t, db, s, id, err)
 
 /** `for_service`: as the answer to RELMQ__ASK_TRACE. */
 void relmq__trace_json(const relmq__trace *t, bool for_service, relmq__buf *b);

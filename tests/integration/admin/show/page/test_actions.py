@@ -71,7 +71,7 @@ def edit(shop, person, tag):
     for msg_id, body in texts.items():
         person.press("relmq", "nav")
         person.type("#trace input", msg_id)
-        person.press("Trace id")
+        person.press("Trace", "#trace")
         person.press("Open the message")
         if body == ORDER:
             person.check("message")
