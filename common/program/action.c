@@ -7,7 +7,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/shorten.h"
+#include "base/utf8.h"
 #include "program/program.h"
+#include "program/proposal.h"
 
 void relmq__login_name(char *out, size_t size)
 {
@@ -22,11 +25,28 @@ void relmq__login_name(char *out, size_t size)
 	(void) snprintf(out, size, "%.60s@%s", name, host);
 }
 
+/* Quotes the word, so that the record tells where a filter's value ends, and shows an empty one. A line that is too long
+ * ends with a gap. */
 static void add_word(relmq__command_action *c, const char *word)
 {
-	size_t n = strlen(c->what);
-	if (word[0] != '\0')
-		(void) snprintf(c->what + n, sizeof(c->what) - n, "%s%s", n > 0 ? " " : "", word);
+	relmq__buf line = {};
+	relmq__buf_addf(&line, "%s%s", c->what, c->what[0] != '\0' ? " " : "");
+	relmq__shell_word(&line, word, strlen(word));
+
+	const char *text = line.failed ? c->what : line.data;
+	const size_t len = relmq__utf8_cut(text, strlen(text), sizeof(c->what) - sizeof(RELMQ__GAP));
+	const char *end = line.failed || len < line.len ? RELMQ__GAP : "";
+	memmove(c->what, text, len);
+	memcpy(c->what + len, end, strlen(end) + 1);
+	relmq__buf_free(&line);
+}
+
+static bool takes_value(const relmq__args *a, const char *name)
+{
+	const relmq__option *const *o = a->valid;
+	while (*o != NULL && strcmp((*o)->name, name) != 0)
+		o++;
+	return *o != NULL && (*o)->value != NULL;
 }
 
 void relmq__command_action_init(
@@ -36,14 +56,15 @@ void relmq__command_action_init(
 		.record = { .action = &c->action, .subject = "", .what = c->what } };
 	relmq__login_name(c->who, sizeof(c->who));
 
-	add_word(c, a->program->name);
-	add_word(c, a->command->name);
-	add_word(c, a->subcommand != NULL ? a->subcommand->name : "");
+	(void) snprintf(c->what, sizeof(c->what), "%s %s", a->program->name, a->command->name);
+	if (a->subcommand != NULL)
+		add_word(c, a->subcommand->name);
 
 	for (const relmq__arg *o = a->options; o < a->options + a->option_count; o++)
 		if (strcmp(o->name, "--why") != 0 && strcmp(o->name, "--config") != 0) {
 			add_word(c, o->name);
-			add_word(c, o->text);
+			if (takes_value(a, o->name))
+				add_word(c, o->text);
 		}
 	for (size_t i = 0; i < a->operand_count; i++)
 		add_word(c, a->operands[i]);

@@ -11,6 +11,7 @@ list(APPEND relmq_library_sources
     common/records/message/conflict.c
     common/records/message/envelope.c
     common/records/message/inbox.c
+    common/records/message/pattern.c
     common/records/message/reason.c
     common/records/message/replay.c
     common/records/message/sequence.c

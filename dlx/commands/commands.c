@@ -4,18 +4,23 @@
 #include "program/action.h"
 
 static const relmq__option filter_options[] = {
-	{ "--queue", "Q", .help = "only messages of this work queue", .offer = RELMQ__OFFER_QUEUE },
-	{ "--key", "K", .help = "only messages with exactly this key" },
-	{ "--type", "T", .help = "only messages of exactly this type" },
-	{ "--reason", "TEXT", .help = "only messages with TEXT in their reason" },
+	{ "--queue", "Q", .help = "only messages of this work queue", .offer = RELMQ__OFFER_QUEUE, .is_filter = true },
+	{ "--key", "K", .help = "only messages with exactly this key", .is_filter = true },
+	{ "--type", "T", .help = "only messages of exactly this type", .is_filter = true },
+	{ "--reason", "TEXT",
+	    .help = "only messages with TEXT in their reason, or of the group that --by reason calls TEXT",
+	    .is_filter = true },
 	{ "--older", "DURATION", .help = "only messages written longer ago, such as 1h", .takes = RELMQ__TAKES_DURATION,
-	    .min = 1 },
+	    .min = 1, .is_filter = true },
 	{ "--newer", "DURATION", .help = "only messages written within this time", .takes = RELMQ__TAKES_DURATION,
-	    .min = 1 },
-	{ "--attempts", "N", .help = "only messages tried at least N times", .takes = RELMQ__TAKES_NUMBER, .min = 1 },
+	    .min = 1, .is_filter = true },
+	{ "--attempts", "N", .help = "only messages tried at least N times", .takes = RELMQ__TAKES_NUMBER, .min = 1,
+	    .is_filter = true },
 	{ "--from", "WHERE", .help = "only the parking queue, only the table message_parked, or both",
-	    .takes = RELMQ__TAKES_CHOICE, .offer = RELMQ__OFFER_CHOICE, .choices = "queue table both" },
-	{ "--limit", "N", .help = "only the first N messages that match", .takes = RELMQ__TAKES_NUMBER, .min = 1 },
+	    .takes = RELMQ__TAKES_CHOICE, .offer = RELMQ__OFFER_CHOICE, .choices = "queue table both",
+	    .is_filter = true },
+	{ "--limit", "N", .help = "only the first N messages that match", .takes = RELMQ__TAKES_NUMBER, .min = 1,
+	    .is_filter = true },
 	{ 0 },
 };
 
@@ -26,7 +31,7 @@ static const relmq__filters filters = {
 };
 
 static const relmq__option one_queue[] = {
-	{ "--queue", "Q", .help = "only for this work queue", .offer = RELMQ__OFFER_QUEUE },
+	{ "--queue", "Q", .help = "only for this work queue", .offer = RELMQ__OFFER_QUEUE, .is_filter = true },
 	{ 0 },
 };
 

@@ -38,8 +38,8 @@ static relmq__table_column columns[] = {
 static void print_row(relmq__table *t, const relmq__parked *m)
 {
 	relmq__table_text(t, m->id);
-	relmq__table_text(t, m->key);
-	relmq__table_text(t, m->type);
+	relmq__table_bytes(t, m->key, m->key_len);
+	relmq__table_bytes(t, m->type, m->type_len);
 	relmq__table_text(t, m->queue);
 	relmq__table_number(t, m->attempts);
 	relmq__table_age(t, m->age_s);

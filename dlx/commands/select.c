@@ -9,6 +9,7 @@
 #include "dlx/operate/unlimited.h"
 #include "dlx/parking/resend.h"
 #include "program/program.h"
+#include "records/message/pattern.h"
 #include "records/queues/ladder_names.h"
 
 void relmq__selector_wrong_queue(const relmq__settings *settings, const char *queue, char why[RELMQ__SELECT_WHY_SIZE])
@@ -79,6 +80,9 @@ int relmq__selector_init(
 	s->id_count = (int) a->operand_count;
 	s->rows.id_count = a->operand_count;
 
+	if (s->reason != NULL && s->reason[0] == '\0')
+		return relmq__program_misuse("--reason takes a text: an empty one would select every message");
+
 	int status = take_from(s, relmq__args_text(a, "--from"));
 	return status == RELMQ__EXIT_OK ? relmq__selector_check_queue(settings, s->queue) : status;
 }
@@ -100,11 +104,32 @@ static bool is_named(relmq__selector *s, const char *id)
 	return named;
 }
 
-/* A message of unknown age matches neither --older nor --newer. */
 static bool fits_age(const relmq__selector *s, int64_t age_s)
 {
-	return (s->older_ms == 0 || age_s * 1000 > s->older_ms) &&
-	    (s->newer_ms == 0 || (age_s >= 0 && age_s * 1000 < s->newer_ms));
+	return (s->older_ms == 0 || age_s * 1000 > s->older_ms) && (s->newer_ms == 0 || age_s * 1000 < s->newer_ms);
+}
+
+static bool fits_name(const char *wanted, const char *name, size_t len)
+{
+	return wanted == NULL || (strlen(wanted) == len && memcmp(wanted, name, len) == 0);
+}
+
+static bool fits_reason(const char *wanted, const char *reason)
+{
+	if (wanted == NULL || strstr(reason, wanted) != NULL)
+		return true;
+	return strchr(wanted, '*') != NULL && strcmp(relmq__pattern_of(reason).text, wanted) == 0;
+}
+
+/* The consumer writes the key that key_from finds into a header. A message that the broker has parked lacks it. */
+static bool may_have_unwritten_key(const relmq__selector *s, const relmq__parked *m)
+{
+	if (m->key_len > 0 || m->dead_lettered_s < 0)
+		return false;
+
+	const relmq__consumer_queue *entry = relmq__settings_consumed(s->rows.settings, m->queue);
+	return entry != NULL && entry->key_from != NULL && entry->key_from[0] != '\0' &&
+	    strcmp(entry->key_from, "queue") != 0;
 }
 
 bool relmq__selector_is_over(const relmq__selector *s)
@@ -114,10 +139,30 @@ bool relmq__selector_is_over(const relmq__selector *s)
 
 bool relmq__selector_takes(relmq__selector *s, const relmq__parked *m)
 {
-	if (relmq__selector_is_over(s) || !is_named(s, m->id) || !fits_age(s, m->age_s) || m->attempts < s->attempts ||
-	    (s->key != NULL && strcmp(s->key, m->key) != 0) || (s->type != NULL && strcmp(s->type, m->type) != 0) ||
-	    (s->reason != NULL && strstr(m->reason, s->reason) == NULL))
+	if (relmq__selector_is_over(s) || !is_named(s, m->id))
 		return false;
+	if (m->attempts < s->attempts || !fits_name(s->type, m->type, m->type_len))
+		return false;
+
+	const bool lacks[RELMQ__LACKS] = {
+		[RELMQ__LACKS_TIME] = (s->older_ms > 0 || s->newer_ms > 0) && m->age_s < 0,
+		[RELMQ__LACKS_KEY] = s->key != NULL && may_have_unwritten_key(s, m),
+		[RELMQ__LACKS_REASON] = s->reason != NULL && m->reason[0] == '\0',
+	};
+	if (!lacks[RELMQ__LACKS_TIME] && !fits_age(s, m->age_s))
+		return false;
+	if (!lacks[RELMQ__LACKS_KEY] && !fits_name(s->key, m->key, m->key_len))
+		return false;
+	if (!lacks[RELMQ__LACKS_REASON] && !fits_reason(s->reason, m->reason))
+		return false;
+
+	for (relmq__lack lack = RELMQ__LACKS_TIME; lack < RELMQ__LACKS; lack++) {
+		if (lacks[lack]) {
+			s->unjudged[lack]++;
+			return false;
+		}
+	}
+
 	s->taken++;
 	return true;
 }
@@ -290,10 +335,28 @@ void relmq__selector_report(const relmq__walk *w, relmq__progress_line *p)
 	    (unsigned long long) w->there, done);
 }
 
+/* Goes to stderr, also with --json, because scripts take each line of the output for a message. */
+static void tell_unjudged(const relmq__selector *s)
+{
+	static const char *const why[RELMQ__LACKS] = {
+		[RELMQ__LACKS_TIME] = "they have no timestamp for --older or --newer",
+		[RELMQ__LACKS_KEY] = "the broker has parked them without the key that key_from finds",
+		[RELMQ__LACKS_REASON] = "they have no reason for --reason",
+	};
+
+	(void) fflush(stdout);
+	for (relmq__lack lack = RELMQ__LACKS_TIME; lack < RELMQ__LACKS; lack++)
+		if (s->unjudged[lack] > 0)
+			(void) relmq__program_fail(
+			    "warning: %llu message(s) are left out, because %s; list them without that filter",
+			    (unsigned long long) s->unjudged[lack], why[lack]);
+}
+
 /* An id counts as missing only if the walk has seen all messages. */
 int relmq__selector_tell_missing(relmq__selector *s, const relmq__walk *w)
 {
 	int status = RELMQ__EXIT_OK;
+	tell_unjudged(s);
 	if (w->seen < w->there && !w->enough)
 		return relmq__program_fail(
 		    "%llu message(s) were not seen: another reader has taken them or holds them; run it again",

@@ -20,10 +20,17 @@ typedef enum relmq__selector_use {
 	RELMQ__TO_SEND /* the command is refused if the outbox uses another broker than the configuration */
 } relmq__selector_use;
 
+typedef enum relmq__lack { /* what a filter may miss in a message */
+	RELMQ__LACKS_TIME,
+	RELMQ__LACKS_KEY,
+	RELMQ__LACKS_REASON,
+	RELMQ__LACKS
+} relmq__lack;
+
 typedef struct relmq__selector {
 	const char *queue;          /* a work queue; NULL: all of dlx.queues */
 	const char *key, *type;     /* must match exactly; NULL: any */
-	const char *reason;         /* a part of the reason; NULL: any */
+	const char *reason;         /* a part of the reason, or its whole pattern; NULL: any */
 	int64_t older_ms, newer_ms; /* bounds for a message's age; 0: any */
 	int64_t attempts;           /* the least number of attempts */
 	uint64_t limit;             /* the most messages to select; 0: no limit */
@@ -31,7 +38,8 @@ typedef struct relmq__selector {
 	bool found[RELMQ__SELECT_IDS_MAX]; /* for each of `ids`: a message had that id */
 	int id_count;                      /* 0: messages with any id */
 	uint64_t taken;
-	relmq__parked_rows rows; /* the command sets `changes` for a walk that replays or drops */
+	uint64_t unjudged[RELMQ__LACKS]; /* messages that match, as far as the filters can tell */
+	relmq__parked_rows rows;         /* the command sets `changes` for a walk that replays or drops */
 	relmq__selector_use use;
 	bool from_queue, from_table;
 	bool no_database;      /* it has failed, and the command can do without it */
@@ -51,7 +59,7 @@ void relmq__selector_all(relmq__selector *s, const relmq__settings *settings, re
 void relmq__selector_wrong_queue(const relmq__settings *settings, const char *queue, char why[RELMQ__SELECT_WHY_SIZE]);
 
 bool relmq__selector_is_empty(const relmq__selector *s); /* no id, and no filter except --queue */
-/** Does the message match? Counts the matches for `limit`. */
+/** Does the message match? Counts the matches for `limit`, and the messages that a filter cannot judge. */
 bool relmq__selector_takes(relmq__selector *s, const relmq__parked *m);
 /** True when `limit` is reached. */
 bool relmq__selector_is_over(const relmq__selector *s);
@@ -61,8 +69,7 @@ bool relmq__selector_is_over(const relmq__selector *s);
 [[nodiscard]] relmq_code relmq__selector_walk(relmq__selector *s, relmq__walk *w, relmq__error *err);
 /** For the walk's meanwhile(): prints the progress when a report is due. */
 void relmq__selector_report(const relmq__walk *w, relmq__progress_line *p);
-/** After the walk: reports unseen messages, and each id that no message had. Returns the
- *  exit status. */
+/** After the walk: reports unjudged and unseen messages, and each id that no message had. Returns the exit status. */
 int relmq__selector_tell_missing(relmq__selector *s, const relmq__walk *w);
 
 #endif

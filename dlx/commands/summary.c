@@ -2,76 +2,69 @@
 #include "dlx/commands/summary.h"
 
 #include <search.h>
-#include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/array.h"
 #include "base/failpoint.h"
-#include "base/utf8.h"
+#include "base/hash.h"
 #include "program/table.h"
-#include "records/message/reason.h"
+#include "records/message/pattern.h"
 #include "json/write.h"
 
-enum { TEXT_MAX = RELMQ__FOLDED_MAX, GROUPS_MAX = 100000, WIDTH = 120 };
+enum { GROUPS_MAX = 100000 };
 
 /* In the order of the choices of --by. */
-static const struct trait {
+enum { REASON, TYPE, QUEUE, KEY };
+static const struct {
 	const char *name, *title;
-	size_t at; /* of the text in relmq__parked */
-} traits[] = {
-	{ "reason", "REASON", offsetof(relmq__parked, reason) },
-	{ "type", "TYPE", offsetof(relmq__parked, type) },
-	{ "queue", "QUEUE", offsetof(relmq__parked, queue) },
-	{ "key", "KEY", offsetof(relmq__parked, key) },
-};
-enum { REASON };
+} traits[] = { { "reason", "REASON" }, { "type", "TYPE" }, { "queue", "QUEUE" }, { "key", "KEY" } };
 
 struct relmq__group {
+	uint64_t hash; /* of the text; for a reason, of its pattern */
 	uint64_t count;
 	int64_t oldest_s, newest_s; /* -1: no message has a known age */
-	char *same;                 /* the text by which messages are grouped; a reason is folded first */
-	char *text;                 /* the text of the group's first message */
+	bool varies;                /* a later message has another text than the first */
+	size_t len;
+	char text[]; /* of the group's first message, with a NUL behind it */
 };
 
 /* --- groups ------------------------------------------------------------------------------------- */
 
-static int compare_names(const void *a, const void *b)
+static int compare_hashes(const void *a, const void *b)
 {
-	return strcmp(((const relmq__group *) a)->same, ((const relmq__group *) b)->same);
+	const relmq__group *x = a, *y = b;
+	return (x->hash > y->hash) - (x->hash < y->hash);
 }
 
-static void free_group(relmq__group *g)
+static relmq__part trait_of(const relmq__parked *m, unsigned by)
 {
-	if (g == NULL)
-		return;
-	free(g->same);
-	free(g->text);
-	free(g);
+	switch (by) {
+	case REASON:
+		return (relmq__part){ m->reason, strlen(m->reason) };
+	case TYPE:
+		return (relmq__part){ m->type, m->type_len };
+	case QUEUE:
+		return (relmq__part){ m->queue, strlen(m->queue) };
+	default:
+		return (relmq__part){ m->key, m->key_len };
+	}
 }
 
-static relmq__group *new_group(const char *same, const char *text)
+static relmq__group *add_group(relmq__summary *s, uint64_t hash, relmq__part text)
 {
-	relmq__group *g = calloc(1, sizeof(*g));
+	bool has_room = relmq__array_make_room(&s->groups, s->count, &s->room, sizeof(relmq__group *));
+	relmq__group *g = has_room ? calloc(1, sizeof(*g) + text.len + 1) : NULL;
 	if (g == NULL)
 		return NULL;
 
+	g->hash = hash;
 	g->oldest_s = g->newest_s = -1;
-	g->same = strdup(same);
-	g->text = strndup(text, relmq__utf8_cut(text, strlen(text), TEXT_MAX));
-	if (g->same != NULL && g->text != NULL)
-		return g;
+	g->len = text.len;
+	memcpy(g->text, text.bytes, text.len);
 
-	free_group(g);
-	return NULL;
-}
-
-static relmq__group *add_group(relmq__summary *s, const char *same, const char *text)
-{
-	bool has_room = relmq__array_make_room(&s->groups, s->count, &s->room, sizeof(relmq__group *));
-	relmq__group *g = has_room ? new_group(same, text) : NULL;
-	if (g == NULL || tsearch(g, &s->index, compare_names) == NULL) {
-		free_group(g);
+	if (tsearch(g, &s->index, compare_hashes) == NULL) {
+		free(g);
 		return NULL;
 	}
 	return s->groups[s->count++] = g;
@@ -87,25 +80,21 @@ static void count_age(relmq__group *g, int64_t age_s)
 
 bool relmq__summary_add(relmq__summary *s, const relmq__parked *m)
 {
-	char same[TEXT_MAX + 1];
-	const char *text = *(const char *const *) ((const char *) m + traits[s->by].at);
+	const relmq__part text = trait_of(m, s->by);
+	const uint64_t hash = s->by == REASON ? relmq__pattern_of(m->reason).group : relmq__hash(text.bytes, text.len);
 
-	if (s->by == REASON)
-		relmq__reason_fold(text, same);
-	else
-		(void) snprintf(same, sizeof(same), "%s", text);
-
-	relmq__group **found = tfind(&(relmq__group){ .same = same }, &s->index, compare_names);
+	relmq__group **found = tfind(&(relmq__group){ .hash = hash }, &s->index, compare_hashes);
 	if (found == NULL && s->count == (size_t) RELMQ_FAIL_NUMBER("dlx.groups_max", GROUPS_MAX)) {
 		s->others++;
 		return true;
 	}
 
-	relmq__group *g = found != NULL ? *found : add_group(s, same, text);
+	relmq__group *g = found != NULL ? *found : add_group(s, hash, text);
 	if (g == NULL)
 		return false;
 
 	g->count++;
+	g->varies = g->varies || (s->by == REASON && strcmp(g->text, m->reason) != 0);
 	count_age(g, m->age_s);
 	return true;
 }
@@ -113,8 +102,8 @@ bool relmq__summary_add(relmq__summary *s, const relmq__parked *m)
 void relmq__summary_free(relmq__summary *s)
 {
 	for (size_t i = 0; i < s->count; i++) {
-		(void) tdelete(s->groups[i], &s->index, compare_names);
-		free_group(s->groups[i]);
+		(void) tdelete(s->groups[i], &s->index, compare_hashes);
+		free(s->groups[i]);
 	}
 	free(s->groups);
 	memset(s, 0, sizeof(*s));
@@ -127,7 +116,7 @@ static int compare_counts(const void *a, const void *b)
 	const relmq__group *x = *(relmq__group *const *) a, *y = *(relmq__group *const *) b;
 	if (x->count != y->count)
 		return x->count < y->count ? 1 : -1;
-	return strcmp(x->same, y->same);
+	return strcmp(x->text, y->text);
 }
 
 static bool print_json(const relmq__summary *s, const relmq__group *g, FILE *out)
@@ -135,7 +124,9 @@ static bool print_json(const relmq__summary *s, const relmq__group *g, FILE *out
 	relmq__buf line = { 0 };
 
 	relmq__json_object(&line, NULL);
-	relmq__json_id(&line, traits[s->by].name, g->text);
+	relmq__json_idn(&line, traits[s->by].name, g->text, g->len);
+	if (s->by == REASON)
+		relmq__json_id(&line, "pattern", relmq__pattern_of(g->text).text);
 	relmq__json_uint(&line, "count", g->count);
 	relmq__json_count(&line, "oldest_s", g->oldest_s);
 	relmq__json_count(&line, "newest_s", g->newest_s);
@@ -148,13 +139,16 @@ static void print_row(relmq__table *t, const relmq__group *g)
 	relmq__table_number(t, (int64_t) g->count);
 	relmq__table_age(t, g->oldest_s);
 	relmq__table_age(t, g->newest_s);
-	relmq__table_text(t, g->text);
+	if (g->varies)
+		relmq__table_text(t, relmq__pattern_of(g->text).text);
+	else
+		relmq__table_bytes(t, g->text, g->len);
 }
 
 bool relmq__summary_print(relmq__summary *s, FILE *out, bool json)
 {
 	const relmq__table_column columns[] = { { "COUNT", 8, .right = true }, { "OLDEST", 6, .whole = true },
-		{ "NEWEST", 6, .whole = true }, { traits[s->by].title, .width = WIDTH }, { 0 } };
+		{ "NEWEST", 6, .whole = true }, { traits[s->by].title, .whole = true }, { 0 } };
 	relmq__table t = { out, .columns = columns };
 	bool ok = true;
 	if (s->count > 0)

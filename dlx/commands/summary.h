@@ -11,7 +11,7 @@ typedef struct relmq__group relmq__group;
 
 typedef struct relmq__summary {
 	unsigned by; /* the index of the choice of --by; the other members start as zero */
-	void *index; /* of the groups, by name   */
+	void *index; /* of the groups, by their hashes */
 	relmq__group **groups;
 	size_t count, room;
 	uint64_t others; /* messages of further groups, for which there was no room */

@@ -126,11 +126,14 @@ void relmq__parked_read(const relmq__msg *msg, const char *work_queue, relmq__pa
 {
 	const amqp_basic_properties_t *p = &msg->props;
 	const amqp_array_t *deaths = deaths_of(msg);
+	amqp_bytes_t key = relmq__msg_header_bytes(msg, "x-relmq-key");
 	amqp_bytes_t failed_in = relmq__msg_header_bytes(msg, "x-relmq-queue");
 
 	out->id = (p->_flags & AMQP_BASIC_MESSAGE_ID_FLAG) != 0 ? text(p->message_id) : "";
 	out->type = (p->_flags & AMQP_BASIC_TYPE_FLAG) != 0 ? text(p->type) : "";
-	out->key = text(relmq__msg_header_bytes(msg, "x-relmq-key"));
+	out->type_len = (p->_flags & AMQP_BASIC_TYPE_FLAG) != 0 ? p->type.len : 0;
+	out->key = text(key);
+	out->key_len = key.len;
 	out->queue = failed_in.len > 0 ? text(failed_in) : work_queue;
 	out->reason = reason_of(msg, deaths);
 	out->is_conflict = relmq__conflict_stays_parked(msg);
@@ -143,8 +146,8 @@ void relmq__parked_read(const relmq__msg *msg, const char *work_queue, relmq__pa
 void relmq__parked_members(relmq__buf *out, const relmq__parked *m)
 {
 	relmq__json_id(out, "id", m->id);
-	relmq__json_id(out, "key", m->key);
-	relmq__json_id(out, "type", m->type);
+	relmq__json_idn(out, "key", m->key, m->key_len);
+	relmq__json_idn(out, "type", m->type, m->type_len);
 	relmq__json_id(out, "queue", m->queue);
 	relmq__json_id(out, "exchange", m->exchange);
 	relmq__json_id(out, "routing_key", m->routing_key);

@@ -14,7 +14,8 @@ typedef struct relmq__parked {
 	const char *queue;                  /* the work queue in which the message failed */
 	const char *exchange, *routing_key; /* of the first publish; NULL: not known; "": the default exchange */
 	const char *reason;
-	bool is_conflict; /* and no replay was forced since */
+	size_t key_len, type_len; /* a binary key may contain a NUL */
+	bool is_conflict;         /* and no replay was forced since */
 	int64_t attempts;
 	int64_t age_s;           /* since the row was written, by this machine's clock; -1: unknown */
 	int64_t dead_lettered_s; /* when the broker first parked the message, since 1970; -1: it has not */

@@ -1,5 +1,6 @@
 /* dlx/operate/act.c - an action on parked messages by way of a selection: chooses them by a search, and gives a mover
  * first the rows and then the queue. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -105,6 +106,7 @@ static relmq_code read_facts(
 static void choose_one(void *arg, const char *queue, const relmq__found *m)
 {
 	parked_search *c = arg;
+	relmq__preview *p = c->selection->preview;
 	(void) queue;
 	if (c->action->item_count > 0) {
 		bool *item = unused_item(c->action, c->used, m->handle);
@@ -112,6 +114,10 @@ static void choose_one(void *arg, const char *queue, const relmq__found *m)
 			return;
 		*item = true;
 	}
+
+	if (p != NULL && c->action->group != 0 && p->pattern[0] == '\0')
+		(void) snprintf(
+		    p->pattern, sizeof(p->pattern), "%s", relmq__pattern_of(m->parts[RELMQ__FOUND_REASON].bytes).text);
 
 	if (c->action->kind != RELMQ__ACT_DROP) {
 		const relmq__dead_letter letter = letter_of(c, m);
@@ -167,6 +173,8 @@ relmq_code relmq__catalog_choose(
 		.found = choose_one, .arg = &c };
 	if (a->queue == NULL || (edits && (a->item_count != 1 || a->body == NULL)))
 		return relmq__fail(err, RELMQ_EINVAL, 0, "an action needs a queue, and an edit one message and a body");
+	if (a->msg_id != NULL || a->key != NULL)
+		return relmq__fail(err, RELMQ_EINVAL, 0, "parked messages are chosen here by a group or a search");
 
 	if (a->item_count == 0) {
 		s.text = a->search;

@@ -40,6 +40,7 @@ typedef struct tally {
 	relmq__browse *browse;
 	size_t count;
 	relmq__parked_group groups[GROUPS_MAX];
+	bool has_final_name[GROUPS_MAX]; /* the pattern, which need not be made again for each message */
 } tally;
 
 static void count_one(void *arg, const char *queue, const relmq__found *m)
@@ -50,13 +51,19 @@ static void count_one(void *arg, const char *queue, const relmq__found *m)
 	relmq__parked_group *g = t->groups;
 	while (g < t->groups + t->count && (g->group != m->group || g->queue != queue))
 		g++;
-	if (g == t->groups + t->count && t->count < GROUPS_MAX) {
+	if (g == t->groups + t->count && t->count < GROUPS_MAX)
 		t->groups[t->count++] = (relmq__parked_group){ .group = m->group, .queue = queue };
-		set_text(g->reason, sizeof(g->reason), m, RELMQ__FOUND_REASON);
-	}
 
-	if (g < t->groups + t->count)
+	if (g < t->groups + t->count) {
+		const char *reason = m->parts[RELMQ__FOUND_REASON].bytes;
+		bool *has_final_name = &t->has_final_name[g - t->groups];
+		if (!*has_final_name && strcmp(g->reason, reason) != 0) {
+			const relmq__pattern pattern = relmq__pattern_of(reason);
+			relmq__pattern_name_group(g->reason, g->count == 0, reason, &pattern);
+			*has_final_name = g->count > 0;
+		}
 		g->count++;
+	}
 	b->ungrouped++;
 
 	if (b->group != 0 && b->group != m->group)

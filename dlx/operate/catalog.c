@@ -3,6 +3,7 @@
 
 #include <pthread.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -43,6 +44,7 @@ typedef struct run {
 	relmq__db *db;
 	relmq__search *search;
 	const char *queue;
+	uint64_t left_out;          /* of the table or the queue that is being searched: messages that may match */
 	bool no_broker;             /* none is configured, or it does not answer */
 	volatile sig_atomic_t stop; /* a copy of the catalog's `stop`, in the type that a walk reads */
 } run;
@@ -84,8 +86,18 @@ void relmq__catalog_free(relmq__catalog *c)
 static void add_note(const run *r, const char *text, const char *detail)
 {
 	relmq__search *s = r->search;
-	if (s->note[0] == '\0')
-		(void) relmq__fit_text(s->note, sizeof(s->note), "%s: %s%s", r->queue, text, detail);
+	(void) relmq__fit_text(
+	    s->note, sizeof(s->note), "%s%s%s: %s%s", s->note, s->note[0] != '\0' ? "; " : "", r->queue, text, detail);
+}
+
+static void note_left_out(run *r, const char *why)
+{
+	char count[64];
+	(void) snprintf(
+	    count, sizeof(count), "%llu message(s) are left out, because ", (unsigned long long) r->left_out);
+	if (r->left_out > 0)
+		add_note(r, count, why);
+	r->left_out = 0;
 }
 
 static bool names_handles(const relmq__search *s, bool of_rows)
@@ -145,19 +157,21 @@ static void select_rows(relmq__buf *sql, const relmq__search *s)
 	relmq__buf_addf(sql, " LIMIT %d", s->whole ? 1 : RELMQ__FOUND_MAX);
 }
 
-static void offer_row(const run *r, MYSQL_ROW row, const unsigned long *lengths)
+static void offer_row(run *r, MYSQL_ROW row, const unsigned long *lengths)
 {
 	const relmq__dlx_queue *queue = relmq__settings_dlx(r->catalog->settings, row[R_QUEUE]);
-	relmq__found m = { strtoull(row[R_ID], NULL, 10), relmq__found_group(row[RELMQ__FOUND_REASON]),
+	relmq__found m = { strtoull(row[R_ID], NULL, 10), relmq__pattern_of(row[RELMQ__FOUND_REASON]).group,
 		strtoull(row[R_SIZE], NULL, 10), strtoll(row[R_ATTEMPTS], NULL, 10),
 		.written_s = strtoll(row[R_WRITTEN], NULL, 10), .born_us = strtoull(row[R_BORN], NULL, 10),
 		.is_conflict = relmq__field_number(row[R_IS_CONFLICT]) != 0, .dead_lettered_s = -1 };
 	for (int i = 0; i < RELMQ__FOUND_PARTS; i++)
 		m.parts[i] = (relmq__part){ row[i] != NULL ? row[i] : "", lengths[i] };
 
+	if (r->search->group != 0 && m.group != r->search->group)
+		return;
 	if (queue == NULL)
-		add_note(r, "rows of a queue that is not configured are left out", "");
-	else if (r->search->group == 0 || m.group == r->search->group)
+		r->left_out++;
+	else
 		r->search->found(r->search->arg, queue->queue, &m);
 }
 
@@ -176,6 +190,7 @@ static relmq_code search_table(run *r, relmq__error *err)
 
 	for (MYSQL_ROW row; (row = mysql_fetch_row(res)) != NULL; count++)
 		offer_row(r, row, mysql_fetch_lengths(res));
+	note_left_out(r, "their queue is not configured");
 	if (count == RELMQ__FOUND_MAX)
 		add_note(r, "only the first million rows were read", "");
 
@@ -186,7 +201,7 @@ static relmq_code search_table(run *r, relmq__error *err)
 
 static void offer_copied(void *arg, const relmq__found *m)
 {
-	const run *r = arg;
+	run *r = arg;
 	const relmq__search *s = r->search;
 	bool named = s->handle_count == 0, has_text = s->text == NULL;
 	for (size_t i = 0; i < s->handle_count && !named; i++)
@@ -201,7 +216,7 @@ static void offer_copied(void *arg, const relmq__found *m)
 	if (has_text)
 		s->found(s->arg, r->queue, m);
 	else if (m->parts[RELMQ__FOUND_BODY].len < m->size)
-		add_note(r, "of large bodies only the beginning was searched", "");
+		r->left_out++;
 }
 
 /* Keeps the database session alive during a long copy: it holds the queue's lock, and the server would end it after a
@@ -284,6 +299,7 @@ static relmq_code search_queue(run *r, cached_queue *s, relmq__error *err)
 
 	if (code == RELMQ_OK)
 		code = relmq__copy_each(&s->copy, offer_copied, r, err);
+	note_left_out(r, "of large bodies only the beginning was searched");
 
 	(void) pthread_mutex_unlock(&s->mutex);
 	return code;

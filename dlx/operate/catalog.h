@@ -17,7 +17,7 @@ typedef struct relmq__search {
 	void (*found)(void *arg, const char *queue, const relmq__found *m);
 	void *arg;
 	/* results */
-	char note[400];      /* the first reason why messages may be missing; or "" */
+	char note[400];      /* why messages may be missing; or "" */
 	int64_t age_ms;      /* of the oldest copy of a parking queue that was searched */
 	uint64_t last_touch; /* the lowest relmq__selection_last_touch() at which a copy was made */
 } relmq__search;

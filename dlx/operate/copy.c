@@ -15,17 +15,10 @@
 #include "dlx/parking/decided.h"
 #include "dlx/table/parked_json.h"
 #include "records/actions/selection.h"
-#include "records/message/reason.h"
+#include "records/message/pattern.h"
 
 /* Once half of FILE_BYTES or MEMORY_BYTES is used, each further body is cut to SHORT_BODY bytes. */
 enum { FILE_BYTES = 1 << 30, MEMORY_BYTES = 64 << 20, SHORT_BODY = 256, ITEM_KEPT = 64 << 10 };
-
-uint64_t relmq__found_group(const char *reason)
-{
-	char folded[RELMQ__FOLDED_MAX + 1];
-	relmq__reason_fold(reason, folded);
-	return relmq__hash(folded, strlen(folded)) | 1;
-}
 
 static relmq_code fail_file(relmq__error *err)
 {
@@ -61,7 +54,7 @@ static relmq__decision copy_one(void *arg, relmq__msg *msg, const relmq__parked 
 	relmq__queue_copy *c = arg;
 	const char *texts[] = { what->id, what->key, what->type, what->reason };
 	size_t body_max = c->bytes < c->bytes_max / 2 ? RELMQ__FOUND_BODY_MAX : SHORT_BODY;
-	relmq__found m = { relmq__decided_hash(msg, what) | RELMQ__NO_ROW, relmq__found_group(what->reason),
+	relmq__found m = { relmq__decided_hash(msg, what) | RELMQ__NO_ROW, relmq__pattern_of(what->reason).group,
 		msg->body.len, what->attempts, .written_s = what->age_s >= 0 ? (int64_t) time(NULL) - what->age_s : -1,
 		.offset = c->bytes, .is_conflict = what->is_conflict, .dead_lettered_s = what->dead_lettered_s };
 

@@ -41,8 +41,6 @@ typedef struct relmq__queue_copy {    /* all zero: no copy exists */
 	bool full; /* the copy reached its limit, and further messages were left out */
 } relmq__queue_copy;
 
-uint64_t relmq__found_group(const char *reason);
-
 /** Replaces the copy by a new copy of the parking queue of w->queue. Of w's functions only meanwhile() is called. After
  *  a failure of the broker, the copy has what was read. */
 [[nodiscard]] relmq_code relmq__copy_make(relmq__queue_copy *c, relmq__walk *w, relmq__error *err);

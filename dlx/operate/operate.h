@@ -12,6 +12,7 @@
 #include "mq/message.h"
 #include "records/actions/action_table.h"
 #include "records/actions/selection.h"
+#include "records/message/pattern.h"
 
 enum { RELMQ__BROWSE_GROUPS = 50, RELMQ__BROWSE_ENTRIES = 50 };
 
@@ -35,10 +36,10 @@ typedef struct relmq__parked_entry {
 	bool in_table;
 } relmq__parked_entry;
 
-typedef struct relmq__parked_group { /* messages whose reasons differ only in a name or a long number */
+typedef struct relmq__parked_group { /* messages whose reasons have one pattern */
 	uint64_t group;              /* never 0 */
 	const char *queue;
-	char reason[256]; /* of the group's first message */
+	char reason[RELMQ__PATTERN_SIZE]; /* see relmq__pattern_name_group() */
 	uint64_t count;
 } relmq__parked_group;
 

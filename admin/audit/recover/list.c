@@ -224,14 +224,17 @@ static relmq_code count_without_row(relmq__resender *r, relmq__error *err)
 {
 	int64_t count = 0;
 
-	if (!r->has_index || r->all || r->exchange != NULL || r->routing_key != NULL || r->since_ms > 0)
+	if (!r->has_index)
 		return RELMQ_OK;
 
 	relmq_code code = relmq__db_number(&r->db, 0, &count, err,
 	    "SELECT COUNT(*) FROM message_sought m WHERE state = %d AND %s:bytes IN ('', queue) AND (SELECT 1"
 	    " FROM message_outbox o FORCE INDEX (msg_id) WHERE o.msg_id = m.msg_id LIMIT 1) IS NULL",
 	    RELMQ__SOUGHT_MISSING, r->queue != NULL ? r->queue : "");
-	r->counts[NO_ROW] = (unsigned long long) count;
+	if (r->exchange != NULL || r->routing_key != NULL || r->since_ms > 0)
+		r->unjudged = (unsigned long long) count;
+	else
+		r->counts[NO_ROW] = (unsigned long long) count;
 	return code;
 }
 

@@ -105,6 +105,12 @@ static relmq_code conclude(const relmq__resender *r, relmq__error *err)
 		undone += v < EXPIRED ? r->counts[v] : 0;
 	}
 
+	if (r->unjudged > 0)
+		(void) printf(
+		    "%llu that the audit names are left out: the filters cannot judge them, because they are no"
+		    " longer in the outbox (publisher.sent_retention)\n",
+		    r->unjudged);
+
 	if (pairs == 0 && silent == NULL && !r->only_missing)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "no sent row matches, so nothing is known: %s",
 		    r->settings->publisher.keep_sent ? "check the options, and publisher.sent_retention"

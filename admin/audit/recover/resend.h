@@ -101,6 +101,7 @@ typedef struct relmq__resender {
 	size_t copy_rows;  /* in one statement */
 
 	unsigned long long counts[VERDICTS], through_exchange;
+	unsigned long long unjudged; /* messages that the audit names, and that have no row for the filters to judge */
 	bool has_events;             /* an event was compared */
 	const char *cause[VERDICTS]; /* the last queue that has had the verdict; or NULL */
 } relmq__resender;

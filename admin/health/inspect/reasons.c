@@ -1,22 +1,19 @@
 /* admin/health/inspect/reasons.c - reads a sample of the parked messages of each queue, and groups it by reason. */
 #include "admin/health/inspect/reasons.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "admin/health/inspect/parts.h"
 #include "base/error.h"
 #include "base/minmax.h"
-#include "base/utf8.h"
 #include "records/message/inbox.h"
-#include "records/message/reason.h"
 #include "records/waiting/failure_table.h"
 
 enum { COL_REASON, COL_ID };
 
 typedef struct tally {
-	char folded[RELMQ__FOLDED_MAX + 1];
+	uint64_t pattern; /* its hash */
 	relmq__reason_group group;
 } tally;
 
@@ -25,20 +22,11 @@ int64_t relmq__reasons_parked(const relmq__seen_queue *queue)
 	return relmq__max(queue->parking.ready, 0) + relmq__max(queue->parked.count, 0);
 }
 
-static void set_example(relmq__reason_group *group, MYSQL_RES *rows, MYSQL_ROW row)
-{
-	const unsigned long *lengths = mysql_fetch_lengths(rows);
-	size_t cut = relmq__utf8_cut(row[COL_REASON], lengths[COL_REASON], sizeof(group->reason) - sizeof("…"));
-	(void) snprintf(group->reason, sizeof(group->reason), "%.*s%s", (int) cut, row[COL_REASON],
-	    cut < lengths[COL_REASON] ? "…" : "");
-	relmq__field_name(&group->msg_id, rows, row, COL_ID);
-}
-
 static int largest_first(const void *a, const void *b)
 {
 	const tally *x = a, *y = b;
 	return x->group.count != y->group.count ? (int) (y->group.count - x->group.count)
-	                                        : strcmp(x->folded, y->folded);
+	                                        : strcmp(x->group.reason, y->group.reason);
 }
 
 static relmq_code group_rows(MYSQL_RES *rows, relmq__reasons *reasons, relmq__error *err)
@@ -49,15 +37,18 @@ static relmq_code group_rows(MYSQL_RES *rows, relmq__reasons *reasons, relmq__er
 
 	size_t count = 0;
 	for (MYSQL_ROW row; (row = mysql_fetch_row(rows)) != NULL;) {
-		/* The new reason is stored behind the last tally, so the search below always ends. */
-		relmq__reason_fold(row[COL_REASON], tallies[count].folded);
-		size_t i = 0;
-		while (strcmp(tallies[i].folded, tallies[count].folded) != 0)
-			i++;
+		const relmq__pattern pattern = relmq__pattern_of(row[COL_REASON]);
+		tally *t = tallies;
+		while (t < tallies + count && t->pattern != pattern.group)
+			t++;
 
-		if (i == count)
-			set_example(&tallies[count++].group, rows, row);
-		tallies[i].group.count++;
+		if (t == tallies + count) {
+			t->pattern = pattern.group;
+			relmq__field_name(&t->group.msg_id, rows, row, COL_ID);
+			count++;
+		}
+		relmq__pattern_name_group(t->group.reason, t->group.count == 0, row[COL_REASON], &pattern);
+		t->group.count++;
 	}
 
 	qsort(tallies, count, sizeof(*tallies), largest_first);

@@ -5,13 +5,14 @@
 
 #include "admin/health/inspect/snapshot.h"
 #include "db/session.h"
+#include "records/message/pattern.h"
 
 enum { RELMQ__REASONS_SHOWN = 5 };
 
 typedef struct relmq__reason_group {
 	int64_t count;
-	relmq__name msg_id; /* the newest message of the group */
-	char reason[320];   /* the reason of the message `msg_id` */
+	relmq__name msg_id;               /* the newest message of the group */
+	char reason[RELMQ__PATTERN_SIZE]; /* see relmq__pattern_name_group() */
 } relmq__reason_group;
 
 /** The largest groups among the newest RELMQ__ROWS_SAMPLED parked messages of one queue, the largest first. */

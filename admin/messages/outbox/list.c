@@ -114,5 +114,9 @@ int relmq__outbox_list(relmq__db *db, const relmq__outbox_request *r)
 	if (!r->json)
 		(void) printf(
 		    "%" PRId64 " row(s)%s\n", l.count, l.more ? ", and there are more: --limit N shows more" : "");
+	(void) fflush(stdout);
+
+	if (r->json && l.more && r->limit == 0)
+		(void) relmq__program_fail("warning: more than %d rows match: --limit N shows more", DEFAULT_LIMIT);
 	return RELMQ__EXIT_OK;
 }

@@ -27,10 +27,11 @@ typedef struct job {
 	relmq__action_kind kind; /* RELMQ__ACT_KINDS for list and show */
 	bool shows, acts, more, failed;
 	relmq__table table;
-	relmq__buf chosen;          /* relmq__chosen, of this queue */
-	relmq__idset found;         /* the hashes of the matching messages' ids */
-	relmq__uncounted uncounted; /* of this queue */
-	uint64_t count, done;       /* of all queues */
+	relmq__buf chosen;              /* relmq__chosen, of this queue */
+	relmq__idset found;             /* the hashes of the matching messages' ids */
+	relmq__uncounted uncounted;     /* of this queue */
+	relmq__unjudged_calls unjudged; /* likewise */
+	uint64_t count, done;           /* of all queues */
 	relmq__error err;
 } job;
 
@@ -190,6 +191,11 @@ static relmq_code run_queue(job *j)
 
 	if (code != RELMQ_OK || j->chosen.failed)
 		return code != RELMQ_OK ? code : relmq__fail_nomem(&j->err);
+
+	const relmq__unjudged_text unjudged = relmq__unjudged_say(&j->unjudged);
+	(void) fflush(stdout);
+	if (unjudged.text[0] != '\0')
+		(void) relmq__program_fail("warning: queue %s: %s", j->queue.queue, unjudged.text);
 	if (j->chosen.len == 0)
 		return RELMQ_OK;
 
@@ -234,6 +240,9 @@ static int sum_up(job *j, relmq_code code)
 		(void) printf(
 		    "%llu message(s)%s\n", count, j->more ? ", and there are more: --limit N shows more" : "");
 	(void) fflush(stdout);
+
+	if (j->more && relmq__args_has(j->args, "--json") && !relmq__args_has(j->args, "--limit"))
+		(void) relmq__program_fail("warning: more than %d messages match: --limit N shows more", SHOWN);
 
 	if (code != RELMQ_OK) {
 		int status = relmq__program_fail("waiting %s: %s", j->args->subcommand->name, j->err.text);
@@ -291,6 +300,7 @@ int relmq__admin_waiting(const relmq__settings *s, const relmq__args *a)
 	relmq__waiting_filter *f = &j.filter;
 	f->states = relmq__args_has(a, "--state") ? 1U << relmq__args_number(a, "--state", 0) : 0;
 	f->limit = j.kind == RELMQ__ACT_KINDS ? relmq__args_number(a, "--limit", SHOWN) + 1 : INT64_MAX;
+	f->unjudged = &j.unjudged;
 	f->only_first = j.kind == RELMQ__ACT_RETRY_NOW && f->id_count == 0;
 
 	if (j.shows && f->id_count != 1)

@@ -8,8 +8,11 @@
 #include "base/minmax.h"
 #include "db/list.h"
 #include "db/times.h"
+#include "records/message/source.h"
 #include "records/waiting/deferred_row.h"
+#include "records/waiting/deferred_table.h"
 #include "schema/migrate.h"
+#include "settings/handler_kinds.h"
 
 enum { INBOX_ROWS = 20000 }; /* the newest rows of the inbox, among which open calls are sought */
 enum {
@@ -67,11 +70,12 @@ static void add_ids(relmq__buf *sql, const char *column, const relmq__waiting_fi
 		    i == 0 ? " IN (" : ",", f->ids[i], i + 1 == f->id_count ? ")" : "");
 }
 
-/* An open call whose message has a row in message_deferred is found with that row. */
+/* An open call whose message has a row in message_deferred is found with that row. The key of another is NULL,
+ * unless the message has failed before. */
 static const char *select_calls(relmq__buf *sql, const char *inbox, const relmq__waiting_filter *f)
 {
 	relmq__sql_addf(sql,
-	    "SELECT %d AS st, i.msg_id AS id, COALESCE(m.business_key, '') AS k, COALESCE(m.reason, '') AS why, '',"
+	    "SELECT %d AS st, i.msg_id AS id, m.business_key AS k, COALESCE(m.reason, '') AS why, '',"
 	    " m.attempt, %s, 0, 0, 0, 0, %s, 0, 0"
 	    " FROM (SELECT consumer, msg_id FROM message_inbox%s WHERE consumer = %s:bytes",
 	    RELMQ__DEFERRED_RUNNING, RELMQ__EPOCH_US("i.processed_at"), RELMQ__EPOCH_US("NOW(6)"),
@@ -86,15 +90,26 @@ static const char *select_calls(relmq__buf *sql, const char *inbox, const relmq_
 	return " ORDER BY i.processed_at";
 }
 
-/* A row in a list of its own has its key only in message_failure. */
+/* The header x-relmq-key of `d`, or NULL. AMQP writes the name's length, the name, a type, four bytes of length, and
+ * the value. */
+#define KEY_AT "NULLIF(LOCATE(CONCAT(X'0B', 'x-relmq-key'), d.headers), 0)"
+#define KEY_IN_HEADERS                                                                                     \
+	"IF(SUBSTRING(d.headers, " KEY_AT " + 12, 1) IN ('S', 'x'), SUBSTRING(d.headers, " KEY_AT " + 17," \
+	" CAST(CONV(HEX(SUBSTRING(d.headers, " KEY_AT " + 13, 4)), 16, 10) AS UNSIGNED)), NULL)"
+
+/* A list is not named by its key if it is a message's own or the whole queue's, or if the key is too long for a name. */
 static const char *select_rows(
     relmq__buf *sql, const char *state, const relmq__waiting_queue *q, const relmq__waiting_filter *f, bool first)
 {
 	const char *index = first ? "due" : "PRIMARY";
 	relmq__sql_addf(sql, "SELECT %s AS st, d.msg_id AS id,", state);
 	relmq__sql_addf(sql,
-	    " IF(d.business_key IN (d.msg_id, CONCAT(LEFT(d.msg_id, 254), '" RELMQ__DEFERRED_OWN_LIST "')),"
-	    " COALESCE(m.business_key, IF(LOCATE('x-relmq-key', d.headers), d.business_key, '')), d.business_key) AS k,"
+	    " CASE WHEN d.business_key IN (d.msg_id, CONCAT(LEFT(d.msg_id, 254), '" RELMQ__DEFERRED_OWN_LIST "'),"
+	    " '" RELMQ__WHOLE_QUEUE "') THEN COALESCE(" KEY_IN_HEADERS ", m.business_key, '')"
+	    " WHEN LENGTH(d.business_key) = %d THEN COALESCE(" KEY_IN_HEADERS ", d.business_key)"
+	    " ELSE d.business_key END AS k,",
+	    RELMQ__DEFERRED_NAME_BYTES);
+	relmq__sql_addf(sql,
 	    " COALESCE(d.reason, '') AS why,"
 	    " IF(f.position = d.position, '', f.msg_id), d.attempts, %s, %s, d.position, %s, f.position, %s",
 	    RELMQ__EPOCH_US("CASE WHEN " IS_OPEN " THEN i.processed_at"
@@ -113,7 +128,8 @@ static const char *select_rows(
 		relmq__sql_addf(sql, " AND " RELMQ__SQL_IS_OWN_ROW("d"), q->queue);
 	add_ids(sql, "d.msg_id", f);
 	if (f->key != NULL)
-		relmq__sql_addf(sql, " AND (d.business_key = %s:bytes%s)", f->key, first ? " OR " HAS_FAILED : "");
+		relmq__sql_addf(sql, " AND (d.business_key IN (%.*s:bytes, '" RELMQ__WHOLE_QUEUE "')%s)",
+		    (int) strnlen(f->key, RELMQ__DEFERRED_NAME_BYTES), f->key, first ? " OR " HAS_FAILED : "");
 	return first ? " ORDER BY d.next_attempt_at DESC" : " ORDER BY d.consumer, d.business_key, d.position";
 }
 
@@ -125,14 +141,13 @@ static void build(
 
 	relmq__sql_addf(sql, " HAVING (1 << st) & %u", f->states != 0 ? f->states : ~0U);
 	if (f->key != NULL)
-		relmq__sql_addf(sql, " AND k = %s:bytes", f->key);
+		relmq__sql_addf(sql, " AND (k = %s:bytes OR k IS NULL)", f->key);
 	if (f->reason != NULL)
 		relmq__sql_addf(sql, " AND LOCATE(%s:bytes, CAST(why AS BINARY))", f->reason);
-	if (f->search != NULL)
-		relmq__sql_addf(
-		    sql, " AND (%s:bytes IN (id, k) OR LOCATE(%s:bytes, CAST(why AS BINARY)))", f->search, f->search);
 
-	relmq__sql_addf(sql, "%s LIMIT %lld", order, (long long) (f->limit > 0 ? f->limit : RELMQ__SELECTION_MAX));
+	/* The calls of an unknown key are only counted, and must not use up the limit. */
+	const bool is_limited = f->limit > 0 && (p != CALLS || f->key == NULL);
+	relmq__sql_addf(sql, "%s LIMIT %lld", order, (long long) (is_limited ? f->limit : RELMQ__SELECTION_MAX));
 }
 
 /* --- the rows -------------------------------------------------------------------------------- */
@@ -144,9 +159,9 @@ static relmq__waiter read_waiter(const relmq__waiting_queue *q, MYSQL_ROW row, c
 		n[i] = relmq__field_number(row[i]);
 
 	relmq__chosen name = { (uint64_t) n[POSITION], (uint64_t) n[FIRST], (uint64_t) n[BORN] };
-	relmq__waiter w = { (relmq__deferred_state) n[STATE], name, row[ID], row[KEY], row[REASON], row[HOLDER],
-		len[ID], len[KEY], n[ATTEMPTS], n[AT], (n[AT] - n[NOW]) / 1000, n[FAILED] != 0,
-		.is_behind_parked = n[IS_BEHIND_PARKED] != 0 };
+	relmq__waiter w = { (relmq__deferred_state) n[STATE], name, row[ID], row[KEY] != NULL ? row[KEY] : "",
+		row[REASON], row[HOLDER], len[ID], len[KEY], n[ATTEMPTS], n[AT], (n[AT] - n[NOW]) / 1000,
+		n[FAILED] != 0, .is_behind_parked = n[IS_BEHIND_PARKED] != 0 };
 
 	const relmq__consumer_queue *entry = relmq__settings_consumed(q->settings, q->queue);
 	if (entry != NULL && n[FAILING] != 0) {
@@ -169,10 +184,27 @@ static bool may_have(row_kind p, const relmq__waiting_filter *f)
 	return p == FIRST_ROWS || (!f->only_first && (states & ~only_first) != 0);
 }
 
+/* Asks whether the inbox has got more rows than select_calls() reads, within the time that a call may take. */
+static relmq_code may_have_older_calls(const relmq__waiting_queue *q, bool *may, relmq__error *err)
+{
+	const relmq__consumer_queue *entry = relmq__settings_consumed(q->settings, q->queue);
+	if (entry == NULL || !relmq__handler_kind_is_external(entry->handler.kind))
+		return RELMQ_OK;
+
+	int64_t found = 0;
+	relmq_code code = relmq__db_number(q->db, 0, &found, err,
+	    "SELECT 1 FROM message_inbox IGNORE INDEX (PRIMARY) WHERE consumer = %s:bytes"
+	    " AND processed_at > NOW(6) - INTERVAL %lld MICROSECOND LIMIT %d, 1",
+	    q->inbox, (long long) entry->handler_timeout_ms * 1000, INBOX_ROWS);
+	*may = found != 0;
+	return code;
+}
+
 relmq_code relmq__waiting_each(const relmq__waiting_queue *q, const relmq__waiting_filter *filter,
     void (*fn)(void *arg, const relmq__waiter *w), void *arg, relmq__error *err)
 {
 	relmq__buf sql = { 0 };
+	relmq__unjudged_calls unjudged = {};
 	relmq__deferred_sql deferred;
 	relmq_code code = relmq__deferred_sql_make(q->db, &deferred, err);
 	if (code == RELMQ_OK)
@@ -191,10 +223,18 @@ relmq_code relmq__waiting_each(const relmq__waiting_queue *q, const relmq__waiti
 
 		for (MYSQL_ROW row; (row = mysql_fetch_row(res)) != NULL;) {
 			const relmq__waiter w = read_waiter(q, row, mysql_fetch_lengths(res));
-			fn(arg, &w);
+			if (filter->key != NULL && row[KEY] == NULL)
+				unjudged.keyless++;
+			else
+				fn(arg, &w);
 		}
 		code = relmq__db_end(q->db, res, err);
 	}
+
+	if (code == RELMQ_OK && filter->unjudged != NULL && filter->id_count == 0 && may_have(CALLS, filter))
+		code = may_have_older_calls(q, &unjudged.may_be_more, err);
+	if (filter->unjudged != NULL)
+		*filter->unjudged = unjudged;
 
 	relmq__buf_free(&sql);
 	return relmq__db_finish(q->db, code, err);

@@ -38,7 +38,6 @@ typedef struct relmq__waiting_filter { /* zero and NULL mean any */
 	char *const *ids;
 	size_t id_count;
 	const char *key, *reason;        /* the whole key; a part of the reason */
-	const char *search;              /* an id, a key, or a part of the reason */
 	unsigned states;                 /* a bit for each relmq__deferred_state */
 	bool only_first;                 /* leave out the messages that are behind another */
 	int64_t limit;                   /* for each of the places that are searched */

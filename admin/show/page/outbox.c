@@ -6,6 +6,7 @@
 #include "admin/messages/outbox/outbox.h"
 #include "admin/show/page/acting.h"
 #include "admin/show/page/body.h"
+#include "outbox/status.h"
 
 const char relmq__page_outbox_columns[] =
     "o.id, o.msg_id, o.status, o.retry_count, GREATEST(0, TIMESTAMPDIFF(SECOND, o.created_at, NOW(6))), o.business_key,"
@@ -40,16 +41,21 @@ void relmq__page_outbox_begin(const relmq__page_outbox *p)
 	RELMQ__HTML(p->out, "</p>\n");
 }
 
-static void begin_list(const relmq__page_outbox *p)
+/* Offers only actions that would find a row. Of a list that goes on, that is not known. */
+static void begin_list(const relmq__page_outbox *p, bool more)
 {
+	const bool retries = more || (p->states & (1U << RELMQ__FAILED | 1U << RELMQ__ABANDONED)) != 0;
+	const bool skips = more || (p->states & (1U << RELMQ__FAILED | 1U << RELMQ__PENDING)) != 0;
 	relmq__action all = { RELMQ__ACT_RETRY, .exchange = p->exchange, .routing_key = p->routing_key };
+
 	RELMQ__HTML(p->out, "<div class='buttons' id='all'>");
-	relmq__page_button(p->out, &all, "Retry all…");
+	if (retries)
+		relmq__page_button(p->out, &all, "Retry all…");
 	all.kind = RELMQ__ACT_REDIRECT;
 	if (p->exchange != NULL)
 		relmq__page_button(p->out, &all, "Redirect all…");
 	all.kind = RELMQ__ACT_SKIP;
-	if (p->exchange != NULL)
+	if (p->exchange != NULL && skips)
 		relmq__page_button(p->out, &all, "Skip all…");
 
 	RELMQ__HTML(p->out, "</div><form action='preview'><ul class='card rows choice' id='rows'>\n");
@@ -87,29 +93,34 @@ bool relmq__page_outbox_row(void *page, MYSQL_ROW row, const unsigned long *leng
 {
 	relmq__page_outbox *p = page;
 	p->seen++;
+	p->states |= 1U << strtoul(row[STATUS], NULL, 10) % RELMQ__OUTBOX_STATES;
 	if (p->seen <= p->offset)
 		return true;
 	if (p->seen - p->offset > RELMQ__PAGE_ROWS)
 		return false;
 
-	if (p->seen - p->offset == 1)
-		begin_list(p);
-	write_row(p->out, row, lengths, p->ordered);
+	write_row(&p->rows, row, lengths, p->ordered);
 	return true;
 }
 
 void relmq__page_outbox_end(const relmq__page_outbox *p)
 {
+	[[gnu::cleanup(relmq__buf_free)]] relmq__buf rows = p->rows;
 	const uint64_t count = p->seen > p->offset ? p->seen - p->offset : 0;
 	const bool more = count > RELMQ__PAGE_ROWS;
 
-	if (count > 0)
+	if (count > 0) {
+		begin_list(p, more);
+		relmq__buf_add(p->out, rows.data, rows.len);
 		RELMQ__HTML(p->out,
 		    "</ul><div class='buttons chosen'><small>Ticked:</small>"
 		    "<button name='do' value='retry'>Retry…</button><button name='do' value='redirect'>Redirect…</button>"
 		    "<button name='do' value='skip' class='stop'>Skip…</button></div></form>\n");
-	else
+	} else {
 		RELMQ__HTML(p->out, "<p class='card quiet' id='none'>No row was found.</p>\n");
+	}
+
+	p->out->failed = p->out->failed || rows.failed;
 
 	relmq__buf address = { 0 };
 	write_address(&address, p->exchange, p->routing_key);

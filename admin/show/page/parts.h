@@ -46,6 +46,8 @@ void relmq__page_prev_next(relmq__buf *out, relmq__buf *address, uint64_t offset
 void relmq__page_timeline(relmq__buf *out, const relmq__page_search *search, const struct relmq__trace *trace);
 
 /* problems.c */
+/** False if the page "/waiting" is known to have nothing of the queue. */
+bool relmq__page_has_waiting(const relmq__seen_queue *queue);
 /** Writes the problems, first those that stop messages. With a `queue`, only the problems that concern that queue. */
 
 typedef struct relmq__headline {

@@ -1,9 +1,33 @@
 /* admin/show/page/problems.c - the cards of the problems, and the list of what is not known. */
 #include <string.h>
 
+#include "admin/health/inspect/reasons.h"
 #include "admin/show/page/acting.h"
+#include "settings/handler_kinds.h"
 
 enum { UNFOLDED = 3 /* problems of one name that show without a click */ };
+
+static bool has_waiting_rows(const relmq__seen_queue *queue)
+{
+	int64_t count = 0;
+	for (int state = 0; state < RELMQ__DEFERRED_STATES; state++)
+		count += queue->deferred.of[state].count;
+	return count > 0 || !queue->deferred.part.known;
+}
+
+/* A shorter call has ended before a person can follow a link. Only an http or exec handler has open calls. */
+static bool has_long_call(const relmq__seen_queue *queue)
+{
+	enum { LONG_CALL_MS = 1000 };
+	const bool calls = queue->consumer == NULL || relmq__handler_kind_is_external(queue->consumer->handler.kind);
+	return calls && queue->report != NULL && queue->report->live > 0 &&
+	    queue->report->sum.longest_ms >= LONG_CALL_MS;
+}
+
+bool relmq__page_has_waiting(const relmq__seen_queue *queue)
+{
+	return has_waiting_rows(queue) || has_long_call(queue);
+}
 
 /* Adds the destination that `subject` names to the link: only the outbox page of one destination offers to redirect all
  * of its rows. */
@@ -52,6 +76,17 @@ static bool write_remedy(relmq__buf *out, const relmq__finding *problem, const r
 		if (strcmp(problem->name, remedies[i].name) != 0)
 			continue;
 
+		/* Such a problem outlasts its waiting messages, which may all be parked by now. */
+		const relmq__seen_queue *queue = relmq__figures_queue(s, problem->subject);
+		if (strcmp(remedies[i].page, "waiting") == 0 && queue != NULL && !has_waiting_rows(queue)) {
+			if (relmq__reasons_parked(queue) == 0)
+				return false;
+			RELMQ__HTML(out, "<div class='buttons'><a class='button' href='parked?");
+			relmq__html_parameter(out, "queue", queue->name);
+			RELMQ__HTML(out, "'>Replay or drop</a></div>");
+			return true;
+		}
+
 		RELMQ__HTML(out, "<div class='buttons'><a class='button' href='%s?", remedies[i].page);
 		if (remedies[i].rows != NULL)
 			write_destination(out, remedies[i].rows, problem->subject);
@@ -82,9 +117,9 @@ static bool is_about_waiting(const relmq__finding *problem, const relmq__snapsho
 /* Links to the problem's messages. These pages only show, so they are there without serve.actions too. */
 static void write_messages(relmq__buf *out, const relmq__finding *problem, const relmq__snapshot *s)
 {
-	const bool is_configured = relmq__figures_queue(s, problem->subject) != NULL;
-	const bool are_parked = is_configured && strcmp(problem->name, "parked") == 0;
-	const bool are_waiting = is_configured && is_about_waiting(problem, s);
+	const relmq__seen_queue *queue = relmq__figures_queue(s, problem->subject);
+	const bool are_parked = queue != NULL && strcmp(problem->name, "parked") == 0;
+	const bool are_waiting = queue != NULL && is_about_waiting(problem, s) && relmq__page_has_waiting(queue);
 	if (!are_parked && !are_waiting && problem->msg_id == NULL)
 		return;
 
@@ -234,10 +269,15 @@ static void write_failing(relmq__buf *out, const relmq__view *view, const char *
 		    "<small>no ticket yet</small></div><div class='one'><p>Queue %s is ",
 		    failing.queue, failing.queue);
 		relmq__html_prose(out, relmq__failing_say(&failing).text);
+		RELMQ__HTML(out, "</p>");
 
-		RELMQ__HTML(out, "</p><p class='messages'><a href='waiting?");
-		relmq__html_parameter(out, "queue", failing.queue);
-		RELMQ__HTML(out, "'>Waiting messages</a></p></div></article>\n");
+		const relmq__seen_queue *seen = relmq__figures_queue(view->snapshot, failing.queue);
+		if (seen != NULL && relmq__page_has_waiting(seen)) {
+			RELMQ__HTML(out, "<p class='messages'><a href='waiting?");
+			relmq__html_parameter(out, "queue", failing.queue);
+			RELMQ__HTML(out, "'>Waiting messages</a></p>");
+		}
+		RELMQ__HTML(out, "</div></article>\n");
 	}
 }
 

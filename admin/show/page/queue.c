@@ -95,9 +95,12 @@ static void write_buttons(relmq__buf *out, const relmq__seen_queue *queue)
 	const relmq__action a = { paused ? RELMQ__ACT_RESUME : RELMQ__ACT_PAUSE, .queue = queue->name };
 	const bool acts = relmq__page_acts && queue->row != NULL;
 
-	RELMQ__HTML(out, "<div class='buttons'><a class='button' href='waiting?");
-	relmq__html_parameter(out, "queue", queue->name);
-	RELMQ__HTML(out, "'>Waiting messages and open calls</a>");
+	RELMQ__HTML(out, "<div class='buttons'>");
+	if (relmq__page_has_waiting(queue)) {
+		RELMQ__HTML(out, "<a class='button' href='waiting?");
+		relmq__html_parameter(out, "queue", queue->name);
+		RELMQ__HTML(out, "'>Waiting messages and open calls</a>");
+	}
 	if (acts)
 		relmq__page_button(out, &a, paused ? "Resume…" : "Pause…");
 	RELMQ__HTML(out, "</div>");

@@ -51,7 +51,7 @@ typedef struct relmq__action {
 	const uint64_t *items; /* handles of messages, or ids of rows of the outbox */
 	size_t item_count;
 	const char *queue;        /* the work queue; required for parked and waiting messages, and for a pause */
-	uint64_t group;           /* parked messages: see records/message/reason.h */
+	uint64_t group;           /* parked messages: see records/message/pattern.h */
 	const char *pattern;      /* of that group, as the preview has found it; it selects nothing */
 	const char *search;       /* a part of a parked message, or of a waiting message's reason */
 	const char *msg_id, *key; /* waiting messages: the whole value */

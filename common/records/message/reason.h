@@ -1,14 +1,6 @@
-/* records/message/reason.h - tells which reasons of parked messages belong together, and what kind a reason is.
- *
- * Reasons that differ only in an identifier form one group: "no order 4200017" and "no order 4200018". So words with
- * a digit count as equal, except short numbers, which are codes: 404, 1062. */
+/* records/message/reason.h - tells what kind a failure's reason is, for where the reason itself must not appear. */
 #ifndef RELMQ_RECORDS_MESSAGE_REASON_H
 #define RELMQ_RECORDS_MESSAGE_REASON_H
-
-enum { RELMQ__FOLDED_MAX = 255 };
-
-/** Writes the text that all reasons of a group share. */
-void relmq__reason_fold(const char *text, char out[RELMQ__FOLDED_MAX + 1]);
 
 typedef struct relmq__reason_kind {
 	char text[64];

@@ -209,7 +209,7 @@ Test(dlx_list, how_many_of_each, QUICK)
 	COMMAND(0, "list", (char *) "--by", (char *) "reason");
 	cr_expect_str_eq(output,
 	    "   COUNT  OLDEST  NEWEST  REASON\n"
-	    "       3  ?       ?       no order 4200017\n"
+	    "       3  ?       ?       no order *\n"
 	    "       1  ?       ?       HTTP 404\n"
 	    "       1  ?       ?       HTTP 503\n"
 	    "5 parked message(s)\n");

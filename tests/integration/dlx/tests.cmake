@@ -21,7 +21,7 @@ target_sources(test_last_answers PRIVATE ${PROJECT_SOURCE_DIR}/dlx/operate/trans
 target_link_libraries(test_last_answers PRIVATE ${CMAKE_DL_LIBS})
 relmq_integration_test(walks)
 
-relmq_python_test(integration.dlx_parking test_count test_edits test_sessions SERVERS)
+relmq_python_test(integration.dlx_parking test_count test_edits test_filters test_sessions SERVERS)
 relmq_python_test(integration.dlx_rows test_no_broker test_rows SERVERS)
 relmq_python_test(integration.dlx_failed_broker test_failed_broker test_transfer SERVERS)
 relmq_python_test(integration.dlx_failed_statements test_failed_statements SERVERS)

@@ -450,6 +450,7 @@ class WithTheAudit(Subscribers):
     def test_a_missing_message_without_its_row_fails_the_repair(self):
         self.lose([1, 2], 2)
         self.sql("DELETE FROM message_outbox WHERE msg_id = 'm1'")
+        self.assertIn("1 that the audit names are left out", self.relmq("resend", "--missing", "--since", "1h"))
         self.assertRegex(self.relmq("resend", "--missing", "--yes", status=1),
                          "1 that the audit names are no longer in the outbox(.*\n)*the relay sends 1 ")
 

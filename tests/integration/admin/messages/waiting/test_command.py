@@ -78,7 +78,8 @@ class Commands:
         series = [f'queue_{name}_messages{{queue="work"}}' for name in ("delayed", "retrying")]
         self.until(lambda: list(map(self.metrics().get, series)), [5, 2])
         page = self.get("/waiting").text  # without serve.actions
-        self.assertTrue(f"waits for message {A0}" in page and "Park" not in page, page)
+        self.assertTrue(f"waits for message <a href='waiting?queue=work&amp;id={A0}'>" in page and
+                        "Park" not in page, page)
 
     def test_a_retry_keeps_the_order_of_a_key(self):
         self.hold()
@@ -164,6 +165,13 @@ class Commands:
 
 
 class WithBroker(Commands, Calls):
+    def test_a_key_is_found_in_the_one_list_of_a_whole_queue(self):
+        self.begin([A0, B0, A1], lambda _: 500, on_error="attempt", key_from="queue")
+        self.until(lambda: sorted(self.states().values()), ["held", "held", "retrying"])
+        self.assertEqual({each["key"] for each in self.listed().values()}, {"k0001", "k0002"})
+        self.assertEqual([sorted(self.states("--key", key)) for key in ("k0001", "k0002", "K0001", "k000")],
+                         [[A0, A1], [B0], [], []])
+
     def test_an_open_call_is_listed_and_cannot_be_parked(self):
         self.begin([A0], lambda _: None)
         self.until(self.states, {A0: "running"})
@@ -203,6 +211,23 @@ class WithoutBroker(Commands, Calls):
         self.assertIn("240 message(s) parked", self.waiting("park", "--all", "--yes"))
         self.assertEqual(self.parked(), sorted(many))
         self.assertEqual(self.column("SELECT msg_id FROM message_action WHERE action_id ORDER BY id"), sorted(many))
+
+    def test_a_list_says_what_it_leaves_out(self):
+        self.use(4)
+        self.put(ids(range(101)))
+        self.assertIn("more than 100 messages match", self.waiting("list", "--json"))
+        self.assertIn("--key takes one value", self.waiting("park", "--key", "k0001", "--key", "k0002", status=2))
+
+        self.sql("INSERT INTO message_inbox (consumer, msg_id, state, processed_at, lease_until)"
+                 " VALUES ('work', 'call', 2, NOW(6), NOW(6) + INTERVAL 1 HOUR)")
+        self.assertEqual(self.states("--state", "running"), {"call": "running"})
+        self.assertIn("1 open call(s) are left out", self.waiting("list", "--json", "--key", "k0001"))
+
+        self.sql("INSERT INTO message_inbox (consumer, msg_id, state, processed_at)"
+                 " WITH RECURSIVE t (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM t WHERE n < 149)"
+                 " SELECT 'work', CONCAT(a.n, '-', b.n), 1, NOW(6) + INTERVAL 1 MINUTE FROM t a, t b")
+        self.assertIn("began before the queue's newest 20000 messages", self.waiting("list", "--state", "running"))
+        self.assertEqual(self.states("call"), {"call": "running"})
 
     def test_a_signal_ends_the_command_after_its_transaction(self):
         self.use(4)

@@ -16,7 +16,7 @@ class Cases:
         self.put("y")
         first = self.ask("browse")
         self.assertEqual([(g["reason"], g["count"]) for g in first["groups"]],
-                         [("no order 420001", 61), ("timeout", 1)])
+                         [("no order *", 61), ("timeout", 1)])
         self.assertEqual(list(first["entries"]), [f"m{n}" for n in range(50)])
         second = self.ask("browse", queue="orders", group=first["groups"][0]["group"], offset=58)
         self.assertEqual((second["count"], list(second["entries"])), (61, ["m58", "m59", "x"]))
@@ -129,7 +129,7 @@ class InQueue(Cases, Actions):
         self.put(*"abcdefgh", body="x" * 1000 + "needle")
         found = self.ask("browse", search="needle", fail="dlx.copy_bytes=4000")
         self.assertEqual(list(found["entries"]), ["a", "b"])
-        self.assertIn("only the first messages", found["note"])
+        self.assertRegex(found["note"], r"only the first messages.*; orders: \d message\(s\) are left out, .* large bodies")
         cut = self.ask("open", id="c", fail="dlx.copy_bytes=4000")
         self.assertEqual((len(cut["body"]) // 2, cut["size"]), (256, 1006))
 
