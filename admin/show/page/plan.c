@@ -7,12 +7,12 @@
 #include "admin/show/page/html.h"
 #include "base/error.h"
 
-#define TEXTS(X)                                                                                           \
-	X(token)                                                                                           \
-	X(seal)                                                                                            \
-	X(queue)                                                                                           \
-	X(search) X(pattern) X(msg_id) X(key) X(exchange) X(routing_key) X(saga) X(saga_id) X(to_exchange) \
-	    X(to_routing_key)
+#define TEXTS(X)  \
+	X(token)  \
+	X(seal)   \
+	X(queue)  \
+	X(search) \
+	X(pattern) X(msg_id) X(key) X(exchange) X(routing_key) X(saga) X(saga_id) X(to_exchange) X(to_routing_key)
 
 static void add(relmq__buf *out, const char *name, const char *value, size_t len)
 {

@@ -117,31 +117,33 @@ void relmq__trace_add_id(relmq__trace_search *s, const char *bytes, size_t len)
 		s->trace->more = true;
 }
 
-/* `sql` selects ids, and lacks its LIMIT. */
-static void add_selected(relmq__trace_search *s, const char *sql)
+/* `sql` selects ids. Returns how many. */
+static size_t add_selected(relmq__trace_search *s, const char *sql)
 {
-	MYSQL_RES *res = relmq__trace_ask(s, relmq__trace_format(s->trace, "%s LIMIT %d", sql, LIMIT));
-	if (res == NULL)
-		return;
+	MYSQL_RES *res = relmq__trace_ask(s, sql);
+	size_t count = 0;
 
-	for (MYSQL_ROW row; (row = mysql_fetch_row(res)) != NULL;)
+	for (MYSQL_ROW row; res != NULL && (row = mysql_fetch_row(res)) != NULL; count++)
 		relmq__trace_add_id(s, row[0], mysql_fetch_lengths(res)[0]);
-	s->trace->more = s->trace->more || mysql_num_rows(res) == LIMIT;
 	mysql_free_result(res);
+	return count;
 }
 
 static void add_ids(relmq__trace_search *s, const char *table, const char *index, const char *where)
 {
-	add_selected(
-	    s, relmq__trace_format(s->trace, "SELECT msg_id FROM %s FORCE INDEX (%s) WHERE %s", table, index, where));
+	const char *sql = relmq__trace_format(
+	    s->trace, "SELECT msg_id FROM %s FORCE INDEX (%s) WHERE %s LIMIT %d", table, index, where, LIMIT);
+	if (add_selected(s, sql) == LIMIT)
+		s->trace->more = true;
 }
 
+/* Takes one more than a trace shows, so that relmq__trace_add_sagas() knows when there are others. */
 static void add_saga_ids(relmq__trace_search *s, const char *index, const char *where)
 {
 	if (s->has_sagas)
-		add_selected(s,
-		    relmq__trace_format(
-		        s->trace, "SELECT id FROM message_saga FORCE INDEX (%s) WHERE %s", index, where));
+		(void) add_selected(s,
+		    relmq__trace_format(s->trace, "SELECT id FROM message_saga FORCE INDEX (%s) WHERE %s LIMIT %d",
+		        index, where, RELMQ__TRACE_SAGAS_MAX + 1));
 }
 
 /* Each id is in hex digits, and ends with a dot: see relmq__trace_check(). */

@@ -7,7 +7,7 @@
 enum { NAMED_MAX = 3 }; /* places for each state, and gaps */
 
 /* What a state means for the whole, the worst first. */
-typedef enum weight { FAILED, WAITING, NOT_KNOWN, UNDONE, LEFT_OUT, DONE, REPLACED, WEIGHTS } weight;
+typedef enum weight { FAILED, DROPPED, WAITING, NOT_KNOWN, UNDONE, LEFT_OUT, DONE, REPLACED, WEIGHTS } weight;
 
 typedef struct meaning {
 	const char *state, *phrase;
@@ -22,7 +22,7 @@ static meaning meaning_of(const char *state)
 		{ "lost", "lost", FAILED },
 		{ "missing", "missing", FAILED },
 		{ "stuck", "stuck", FAILED },
-		{ "dropped", "dropped", FAILED },
+		{ "dropped", "dropped", DROPPED },
 		{ "pending", "unsent", WAITING },
 		{ "behind", "held up", WAITING },
 		{ "holding", "retrying", WAITING },
@@ -127,7 +127,7 @@ static finding weigh(const relmq__trace *t)
 		has[meaning_of(t->states[i].state).weight] = true;
 
 	/* A saga that is undone has left its later steps out on purpose. */
-	if (has[FAILED] || (has[LEFT_OUT] && !has[WAITING] && !has[UNDONE]))
+	if (has[FAILED] || has[DROPPED] || (has[LEFT_OUT] && !has[WAITING] && !has[UNDONE]))
 		return (finding){ RELMQ__TRACED_FAILED, has[DONE] ? "has failed in part" : "has failed" };
 	if (has[WAITING])
 		return (finding){ RELMQ__TRACED_WAITING, "is not finished" };

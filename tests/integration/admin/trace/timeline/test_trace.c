@@ -215,7 +215,8 @@ Test(trace, an_unknown_id_shows_the_queues_and_takes_nothing)
 	env_declare(&e, e.queue, NULL);
 	env_publish(&e, e.queue, "m", NULL, "x", 1);
 	EVENTUALLY(5000, (run(1, "m", NULL), strstr(said, "reports 1 ready message(s) and no consumer") != NULL));
-	EXPECT("now: m is in no table: it was never committed");
+	EXPECT("m was not found. Not searched: queue ");
+	EXPECT("now: m is in no table that was searched: if it was sent, a queue or a handler may have it");
 	relmq__msg *msg = env_get(&e, e.queue);
 	cr_assert_not_null(msg);
 	cr_expect_eq(relmq__msg_header_int(msg, "x-delivery-count", 0), 0);
@@ -223,7 +224,7 @@ Test(trace, an_unknown_id_shows_the_queues_and_takes_nothing)
 	env_sql(&e, "DROP TABLE message_failure");
 	run(1, "--key", "k");
 	EXPECT("run `relmq migrate --config /");
-	EXPECT("now: k is the key of no waiting, failed or finished message");
+	EXPECT("k was not found. Not searched: failures.");
 }
 
 Test(trace, ids_prefixes_and_keys_choose_their_messages, QUICK)
