@@ -101,7 +101,7 @@ def one_problem(system, browser):
     assert all(fact in browser.texts("#successes small")[0] for fact in ("key anna", "took", "at attempt 1"))
     assert browser.texts(".axis span")[0].endswith(" UTC") and browser.texts(".axis span")[2] == "now"
     assert PAYLOAD not in browser.driver.page_source
-    assert browser.texts(".reasons p")[0].startswith("no article 420001"), "the largest group is first"
+    assert browser.texts(".reasons p")[0].startswith("no article *"), "the largest group is first"
     assert browser.texts("figure small")[0] == "peak 1,200"
     assert browser.texts("figure small")[-1] == "peak 4", "a chart ends at the current value"
     assert browser.find("figure path").get_attribute("d").count("M") >= 2, "unwatched minutes are a gap"
