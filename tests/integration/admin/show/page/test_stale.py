@@ -117,7 +117,7 @@ class Rates(Orders):
         self.until_count(done, before + count)
 
     def until_totals(self, condition):
-        """Waits for three more minutes in a row in which the outbox and the queue have such a total."""
+        """Waits for six more rows with such a total, which the outbox and the queue get in three minutes."""
         after = self.number("SELECT COALESCE(MAX(minute), 0) FROM relmq_minute")
         self.until(lambda: self.number(
             f"SELECT COUNT(*) FROM relmq_minute WHERE minute > {after} AND {condition}") >= 6)
@@ -156,7 +156,7 @@ class Rates(Orders):
 
         def shows_new_work():
             self.send(3)
-            return min(self.peaks()) > 0
+            return [peak > 0 for peak in self.peaks()] == [True, True]
 
         self.until(shows_new_work)
         self.assertLess(max(self.peaks()), 100)
