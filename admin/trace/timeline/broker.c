@@ -17,6 +17,7 @@
 #include "records/actions/action_table.h"
 #include "records/queues/ladder_names.h"
 #include "records/queues/layout.h"
+#include "records/reports/report_read.h"
 
 enum {
 	BOUND_MESSAGES = 20'000, /* of all parking queues together */
@@ -186,6 +187,22 @@ static relmq_code count_with_partitions(
 	return code;
 }
 
+/* The broker does not count what it has delivered, so a consumer that stands still would hide up to its prefetch. */
+static void count_fetched(relmq__trace_search *s)
+{
+	relmq__reports reports;
+	relmq__error unread;
+	if (relmq__reports_read(s->db, &reports, &unread) != RELMQ_OK)
+		return;
+
+	for (const relmq__process_report *p = reports.processes; p < reports.processes + reports.process_count; p++)
+		if (p->live && p->report.wants.unacked_count > 0 && add_gap(s->trace, p->queue))
+			relmq__trace_add_note(s->trace,
+			    "a consumer of queue %s had fetched %lld unfinished message(s) at its last report; they cannot be searched",
+			    printable(s->trace, p->queue), (long long) p->report.wants.unacked_count);
+	relmq__reports_free(&reports);
+}
+
 /* --- all queues ------------------------------------------------------------------------------ */
 
 static relmq_code read_queues(relmq__trace_search *s, const relmq__layouts *layouts, relmq__error *err)
@@ -234,5 +251,7 @@ void relmq__trace_read_broker(relmq__trace_search *s)
 
 	if (s->code == RELMQ_OK && read_queues(s, &layouts, &err) != RELMQ_OK && relmq__trace_add_gap(t, "the broker"))
 		relmq__trace_add_note(t, "the queues cannot be counted or searched: %s", printable(t, err.text));
+	if (s->code == RELMQ_OK)
+		count_fetched(s);
 	relmq__layouts_free(&layouts);
 }

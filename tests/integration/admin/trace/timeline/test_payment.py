@@ -58,8 +58,21 @@ class OneService(Payments):
         self.write("m2", 5004)
         self.until_verdict(
             "5004", "5004 has failed in part: 2 parked in ledger; done in loyalty; dropped as a duplicate in loyalty.")
-        self.assertEqual({key: self.trace("5004")[key] for key in ("outcome", "not_searched")},
-                         {"outcome": "failed", "not_searched": []})
+        self.assertEqual(self.trace("5004")["outcome"], "failed")
+
+    def test_a_message_that_a_blocked_consumer_has_fetched_leaves_the_verdict_open(self):
+        self.sql("CREATE TABLE accounts (n INT PRIMARY KEY); INSERT INTO accounts VALUES (1)")
+        self.configure(consumer={"report_interval": "100ms"})
+        self.set_up(sql_queue("loyalty", BOOK, once_per="payload.payment", bindings=PAYMENTS),
+                    sql_queue("ledger", "UPDATE accounts SET n = 1", bindings=PAYMENTS))
+        self.start("relmq", "run")
+
+        with self.session() as blocker:
+            blocker.sql("BEGIN; SELECT * FROM accounts FOR UPDATE")
+            self.write("m1", 5004)
+            self.until_verdict(
+                "5004", "5004 is done wherever it was found: done in loyalty. Not searched: queue ledger.")
+        self.until_verdict("5004", "5004 is done: 2 done in ledger, loyalty.")
 
     def test_messages_that_no_table_knows_are_found_in_the_parking_queue(self):
         self.set_up(sql_queue("ledger", BOOK, once_per="payload.payment"))
