@@ -25,8 +25,8 @@ void relmq__login_name(char *out, size_t size)
 	(void) snprintf(out, size, "%.60s@%s", name, host);
 }
 
-/* Quotes the word, so that the record tells where a filter's value ends, and shows an empty one. A line that is too long
- * ends with a gap. */
+/* Quotes the word, so that the record tells where a filter's value ends, and shows an empty one. A line that is too
+ * long ends with a gap. */
 static void add_word(relmq__command_action *c, const char *word)
 {
 	relmq__buf line = {};

@@ -97,7 +97,7 @@ static const char *select_calls(relmq__buf *sql, const char *inbox, const relmq_
 	"IF(SUBSTRING(d.headers, " KEY_AT " + 12, 1) IN ('S', 'x'), SUBSTRING(d.headers, " KEY_AT " + 17," \
 	" CAST(CONV(HEX(SUBSTRING(d.headers, " KEY_AT " + 13, 4)), 16, 10) AS UNSIGNED)), NULL)"
 
-/* A list is not named by its key if it is a message's own or the whole queue's, or if the key is too long for a name. */
+/* A list's name is not the key if the list is a message's own or the whole queue's, or if the key is too long. */
 static const char *select_rows(
     relmq__buf *sql, const char *state, const relmq__waiting_queue *q, const relmq__waiting_filter *f, bool first)
 {
@@ -194,7 +194,7 @@ static relmq_code may_have_older_calls(const relmq__waiting_queue *q, bool *may,
 	int64_t found = 0;
 	relmq_code code = relmq__db_number(q->db, 0, &found, err,
 	    "SELECT 1 FROM message_inbox IGNORE INDEX (PRIMARY) WHERE consumer = %s:bytes"
-	    " AND processed_at > NOW(6) - INTERVAL %lld MICROSECOND LIMIT %d, 1",
+	    " AND processed_at > " RELMQ__NOW_MINUS("%lld") " LIMIT %d, 1",
 	    q->inbox, (long long) entry->handler_timeout_ms * 1000, INBOX_ROWS);
 	*may = found != 0;
 	return code;

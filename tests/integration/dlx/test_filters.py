@@ -1,4 +1,4 @@
-"""The filters of `relmq parked` select what they say, in the table and in the queue, and count what they cannot judge."""
+"""The filters of `relmq parked` select what they say, in the table and the queue, and count what they cannot judge."""
 
 import json
 import time

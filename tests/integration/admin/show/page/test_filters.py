@@ -31,7 +31,8 @@ class Filters(System):
         self.sql("CREATE TABLE people (address1 VARCHAR(3), phone2 VARCHAR(3))")
         self.mail |= {"max_attempts": 1, "handler": {"kind": "sql", "statements": [
             "INSERT INTO people VALUES (:payload.address, :payload.phone)"]}}
-        shop.park([("mail", f"address-{n}", "", json.dumps({"address": "long" * n, "phone": ""})) for n in range(1, 5)] +
+        shop.park([("mail", f"address-{n}", "", json.dumps({"address": "long" * n, "phone": ""}))
+                   for n in range(1, 5)] +
                   [("mail", f"phone-{n}", "", json.dumps({"address": "", "phone": "long" * n})) for n in (1, 2)] +
                   [("orders", f"c{n}", f"order {4700 + n} has no customer", "{}") for n in range(20)] +
                   [("orders", f"p{n}", f"order {4700 + n} has no price", "{}") for n in range(10)])

@@ -129,7 +129,8 @@ class InQueue(Cases, Actions):
         self.put(*"abcdefgh", body="x" * 1000 + "needle")
         found = self.ask("browse", search="needle", fail="dlx.copy_bytes=4000")
         self.assertEqual(list(found["entries"]), ["a", "b"])
-        self.assertRegex(found["note"], r"only the first messages.*; orders: \d message\(s\) are left out, .* large bodies")
+        self.assertRegex(found["note"],
+                         r"only the first messages.*; orders: \d message\(s\) are left out, .* large bodies")
         cut = self.ask("open", id="c", fail="dlx.copy_bytes=4000")
         self.assertEqual((len(cut["body"]) // 2, cut["size"]), (256, 1006))
 
