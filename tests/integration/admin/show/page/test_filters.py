@@ -1,5 +1,5 @@
 """A group, a key or a button on the page selects what it says, and leads to something. In Chromium; the screenshots
-stay in the build's folder `page_filters`."""
+of the last case stay in the build's folder `page_filters`."""
 
 import json
 
