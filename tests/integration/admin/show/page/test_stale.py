@@ -85,7 +85,7 @@ class Stale(Orders):
         self.until_current()
 
         self.script(HIDE, True)
-        self.until(lambda: self.script(f"{LATER}; {IS_GREY}"))  # a request may still be under way
+        self.until(lambda: self.script(f"{LATER}; {IS_GREY}"))  # a request may still be in flight
         self.until_stale("its last update was at")
         self.script(HIDE, False)
         self.until_current()
