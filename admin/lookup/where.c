@@ -167,8 +167,8 @@ static void add_parked(relmq__buf *sql)
 #define NOTICED_US   RELMQ__EPOCH_US("l.noticed_at")
 #define IS_PARKED    "state = " RELMQ__SQL_FAILURE_PARKED
 #define AWAITS_RETRY "state IN (" RELMQ__SQL_FAILURE_RETRYING ", " RELMQ__SQL_FAILURE_HELD ")"
-/* The last failure has parked the message, or ended a saga's command. A row that counts no failure was written later, by
- * a command or for a replay. */
+/* The last failure has parked the message, or ended a saga's command. A row that counts no failure was written later,
+ * by a command or for a replay. */
 #define WAS_GIVEN_UP "failures > 0 AND state <> " RELMQ__SQL_FAILURE_DONE " AND NOT " AWAITS_RETRY
 #define FIRST_LOSS_US                                                                                       \
 	"(SELECT MIN(" NOTICED_US ") FROM relmq_loss l WHERE l.queue = t.queue AND " RELMQ__SQL_TOOK_PARKED \

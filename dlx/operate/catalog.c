@@ -12,7 +12,6 @@
 #include "base/failpoint.h"
 #include "base/fit.h"
 #include "db/literal.h"
-#include "dlx/operate/unlimited.h"
 #include "dlx/table/parked_table.h"
 #include "mq/connection.h"
 #include "records/message/conflict.h"
@@ -233,21 +232,11 @@ static void while_copying(void *arg)
 static void copy_queue(run *r, cached_queue *s)
 {
 	relmq__error err;
-	const relmq__walk careful = { &r->catalog->settings->rabbitmq, r->queue, .meanwhile = while_copying, .arg = r,
-		.stop = &r->stop, .limit = RELMQ__LIMIT_REFUSE };
-	relmq__walk w = careful;
+	relmq__walk w = { &r->catalog->settings->rabbitmq, r->queue, .meanwhile = while_copying, .arg = r,
+		.stop = &r->stop };
 	int64_t from_ms = relmq__now_ms();
 
 	relmq_code code = relmq__copy_make(&s->copy, &w, &err);
-	bool is_unlimited = false;
-	if (code != RELMQ_OK && err.native == RELMQ__PARKING_LIMITED)
-		is_unlimited = relmq__parking_is_listed_unlimited(w.settings, r->queue);
-	if (is_unlimited) {
-		w = careful;
-		w.limit = RELMQ__LIMIT_IGNORE;
-		code = relmq__copy_make(&s->copy, &w, &err);
-	}
-
 	s->made_ms = relmq__now_ms();
 	s->good_until_ms = 0;
 	r->no_broker = code == RELMQ_EBROKER && !relmq__queue_is_away(&err) && err.native != RELMQ__PARKING_BUSY &&

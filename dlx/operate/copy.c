@@ -12,6 +12,7 @@
 #include "base/failpoint.h"
 #include "base/minmax.h"
 #include "base/temp_file.h"
+#include "dlx/operate/operate.h"
 #include "dlx/parking/decided.h"
 #include "dlx/table/parked_json.h"
 #include "records/actions/selection.h"
@@ -104,7 +105,7 @@ relmq_code relmq__copy_make(relmq__queue_copy *c, relmq__walk *w, relmq__error *
 	w->meanwhile = on_meanwhile;
 	w->arg = c;
 
-	relmq_code code = relmq__walk_run(w, err);
+	relmq_code code = relmq__walk_unless_limited(w, err);
 	bool written = w->seen == 0;
 	if (c->file != NULL) {
 		bool is_flushed = fflush(c->file) == 0;

@@ -9,6 +9,7 @@
 #include <signal.h>
 
 #include "base/hash.h"
+#include "dlx/parking/walk.h"
 #include "mq/message.h"
 #include "records/actions/action_table.h"
 #include "records/actions/selection.h"
@@ -110,6 +111,9 @@ typedef struct relmq__waiting_queue { /* where the messages of a work queue wait
 /** Reads a waiting message, without its entry. Free `out` in any case. RELMQ_EINVAL: the message has gone. */
 [[nodiscard]] relmq_code relmq__waiting_open(
     const relmq__waiting_queue *q, relmq__chosen c, relmq__opened *out, relmq__error *err);
+
+/** As relmq__walk_run(), for a walk that only reads: it refuses a queue that may have a delivery limit. */
+[[nodiscard]] relmq_code relmq__walk_unless_limited(relmq__walk *w, relmq__error *err);
 
 typedef struct relmq__discarder {
 	/** Called once for each message. True drops it, and no copy is saved. */

@@ -2,6 +2,7 @@
 #include "dlx/operate/unlimited.h"
 
 #include "base/clock.h"
+#include "dlx/operate/operate.h"
 #include "http/management.h"
 #include "records/queues/ladder_names.h"
 

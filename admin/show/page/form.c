@@ -43,3 +43,9 @@ uint64_t relmq__form_number(const relmq__form *form, const char *name)
 	const char *text = relmq__form_text(form, name);
 	return text != NULL && text[strspn(text, "0123456789")] == '\0' ? strtoull(text, NULL, 10) : 0;
 }
+
+uint64_t relmq__form_group(const relmq__form *form)
+{
+	const uint64_t group = relmq__form_number(form, "group");
+	return group == 0 && relmq__form_text(form, "group") != NULL ? UINT64_MAX : group;
+}

@@ -27,5 +27,7 @@ const relmq__field *relmq__form_find(const relmq__form *form, const char *name);
 const char *relmq__form_text(const relmq__form *form, const char *name);
 /** The field's value as a number. 0: missing, or no number. */
 uint64_t relmq__form_number(const relmq__form *form, const char *name);
+/** The field `group`. 0: missing. What is no group's number gives one that no message has, and never all messages. */
+uint64_t relmq__form_group(const relmq__form *form);
 
 #endif

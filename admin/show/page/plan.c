@@ -53,7 +53,7 @@ static void read_action(relmq__plan *p)
 #define X(member) a->member = value_of(&p->form, #member);
 	TEXTS(X)
 #undef X
-	a->group = relmq__form_number(&p->form, "group");
+	a->group = relmq__form_group(&p->form);
 	a->forced = value_of(&p->form, "forced") != NULL;
 
 	a->items = p->items;

@@ -18,7 +18,7 @@ relmq_code relmq__route_parked(relmq__web_routes *routes, relmq__db *db, relmq__
 
 	b->queue = relmq__form_text(&r->form, "queue");
 	b->search = relmq__form_text(&r->form, "search");
-	b->group = relmq__form_number(&r->form, "group");
+	b->group = relmq__form_group(&r->form);
 	b->offset = relmq__form_number(&r->form, "offset");
 
 	relmq_code code = relmq__catalog_browse(routes->jobs.catalog, db, b, err);

@@ -11,7 +11,7 @@
 #include "base/minmax.h"
 #include "base/utf8.h"
 #include "db/times.h"
-#include "dlx/operate/unlimited.h"
+#include "dlx/operate/operate.h"
 #include "mq/fields.h"
 #include "mq/topology.h"
 #include "records/actions/action_table.h"
@@ -51,7 +51,7 @@ static relmq__decision note_letter(void *arg, relmq__msg *msg, const relmq__park
 {
 	reading *r = arg;
 	relmq__trace *t = r->search->trace;
-	relmq__dead_letters *letters = &r->search->letters;
+	relmq__trace_letters *letters = &r->search->letters;
 	const relmq__trace_question *q = r->search->question;
 
 	if (relmq__now_ms() >= r->deadline_ms)
@@ -67,7 +67,7 @@ static relmq__decision note_letter(void *arg, relmq__msg *msg, const relmq__park
 		len = relmq__utf8_cut(what->reason, len, REASON_BYTES);
 
 	letters->all[letters->count++] =
-	    (relmq__dead_letter){ amqp_cstring_bytes(relmq__trace_format(t, "%s", what->id)), r->queue,
+	    (relmq__trace_letter){ amqp_cstring_bytes(relmq__trace_format(t, "%s", what->id)), r->queue,
 		    relmq__trace_format(t, "%.*s", (int) len, what->reason), what->dead_lettered_s, has_value };
 	return RELMQ__KEEP;
 }
@@ -132,14 +132,14 @@ bool relmq__trace_is_missing(
     const relmq__trace_search *s, const char *queue, const relmq__trace_id *id, int64_t parked_us)
 {
 	const relmq__dlx_queue *q = relmq__settings_dlx(s->settings, queue);
-	const relmq__dead_letters *letters = &s->letters;
+	const relmq__trace_letters *letters = &s->letters;
 	bool has_others = false;
 
 	if (q == NULL || letters->is_whole == NULL || !letters->is_whole[q - s->settings->dlx.queues] ||
 	    parked_us > letters->read_us - ARRIVAL_S * INT64_C(1'000'000) || memchr(id->bytes, '\0', id->len) != NULL)
 		return false;
 
-	for (const relmq__dead_letter *l = letters->all; l < letters->all + letters->count; l++) {
+	for (const relmq__trace_letter *l = letters->all; l < letters->all + letters->count; l++) {
 		if (l->queue == q->queue && l->id.len == id->len && memcmp(l->id.bytes, id->bytes, id->len) == 0)
 			return false;
 		has_others = has_others || l->queue == q->queue;
@@ -198,7 +198,8 @@ static void count_fetched(relmq__trace_search *s)
 	for (const relmq__process_report *p = reports.processes; p < reports.processes + reports.process_count; p++)
 		if (p->live && p->report.wants.unacked_count > 0 && add_gap(s->trace, p->queue))
 			relmq__trace_add_note(s->trace,
-			    "a consumer of queue %s had fetched %lld unfinished message(s) at its last report; they cannot be searched",
+			    "a consumer of queue %s had fetched %lld unfinished message(s) at its last report;"
+			    " they cannot be searched",
 			    printable(s->trace, p->queue), (long long) p->report.wants.unacked_count);
 	relmq__reports_free(&reports);
 }

@@ -1,5 +1,5 @@
 /* admin/trace/timeline/contents.c - reads the unsent, waiting and parked messages of the tables, to find those that
- * have a value. It lists the rows by an index first, and then reads them in pages, so that it can stop at its bounds. */
+ * have a value. It lists the rows by an index, and then reads them in pages, so that it can stop at its bounds. */
 #include <string.h>
 
 #include "admin/trace/timeline/search.h"

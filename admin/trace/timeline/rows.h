@@ -25,7 +25,7 @@ typedef struct relmq__traced {
 	const unsigned long *lengths;
 	const char *consumer, *inbox, *queue; /* of `row`: the consumer as shown, its name in the inbox, its queue */
 	const char *duplicate_of, *waits_for; /* of `row`, for the place that it offers; or NULL */
-	const relmq__dead_letter *letter;     /* that is read in place of a row; or NULL */
+	const relmq__trace_letter *letter;    /* that is read in place of a row; or NULL */
 	bool sent;                            /* the outbox has a SENT row, and no consumer has a place yet */
 	struct {
 		const char *queue, *row;
@@ -37,7 +37,7 @@ typedef struct relmq__traced {
 	struct offer {
 		relmq__trace_state place;
 		size_t question;
-		const relmq__dead_letter *letter; /* that has made the offer; NULL: a row has */
+		const relmq__trace_letter *letter; /* that has made the offer; NULL: a row has */
 	} offers[OFFERS_MAX];
 	size_t question_count, offer_count;
 } relmq__traced;

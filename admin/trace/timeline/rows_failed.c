@@ -99,10 +99,10 @@ static const char *replay_command(const relmq__traced *traced)
 void relmq__trace_dead_letters(relmq__traced *traced)
 {
 	relmq__trace *t = traced->trace;
-	const relmq__dead_letters *letters = &traced->search->letters;
+	const relmq__trace_letters *letters = &traced->search->letters;
 	const relmq__trace_id *id = traced->raw_id;
 
-	for (const relmq__dead_letter *l = letters->all; l < letters->all + letters->count; l++) {
+	for (const relmq__trace_letter *l = letters->all; l < letters->all + letters->count; l++) {
 		if (l->id.len != id->len || memcmp(l->id.bytes, id->bytes, id->len) != 0)
 			continue;
 

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "admin/trace/timeline/trace.h"
+#include "admin/trace/timeline/timeline.h"
 #include "base/cell.h"
 
 #define TEXT(...) relmq__trace_format(t, __VA_ARGS__)

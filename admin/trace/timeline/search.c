@@ -209,7 +209,7 @@ static void find_by_prefixes(relmq__trace_search *s, prefixes *list)
 	const char *range = in_ranges(t, list, "msg_id");
 	const char *ranges = relmq__trace_format(t, "consumer IN (%s) AND %s", s->consumers.list, range);
 
-	for (const relmq__dead_letter *l = s->letters.all; l < s->letters.all + s->letters.count; l++)
+	for (const relmq__trace_letter *l = s->letters.all; l < s->letters.all + s->letters.count; l++)
 		if (has_prefix(list, l->id.bytes, l->id.len))
 			relmq__trace_add_id(s, l->id.bytes, l->id.len);
 
@@ -276,7 +276,7 @@ static void find_in_letters(relmq__trace_search *s)
 {
 	relmq__trace *t = s->trace;
 
-	for (const relmq__dead_letter *l = s->letters.all; l < s->letters.all + s->letters.count; l++) {
+	for (const relmq__trace_letter *l = s->letters.all; l < s->letters.all + s->letters.count; l++) {
 		if (l->has_value && l->id.len > 0)
 			relmq__trace_add_id(s, l->id.bytes, l->id.len);
 		else if (l->has_value)

@@ -6,7 +6,7 @@
 
 #include "admin/lookup/sagas.h"
 #include "admin/lookup/where.h"
-#include "admin/trace/timeline/trace.h"
+#include "admin/trace/timeline/timeline.h"
 #include "mq/message.h"
 #include "records/waiting/deferred_state.h"
 
@@ -32,19 +32,19 @@ typedef struct relmq__trace_names { /* of consumers */
 	const char *list; /* for SQL's IN */
 } relmq__trace_names;
 
-typedef struct relmq__dead_letter { /* a message in a parking queue; the trace owns the bytes */
-	amqp_bytes_t id;            /* empty: it has none */
+typedef struct relmq__trace_letter { /* a message in a parking queue; the trace owns the bytes */
+	amqp_bytes_t id;             /* empty: it has none */
 	const char *queue, *reason;
 	int64_t dead_lettered_s; /* see ladder/parked.h */
 	bool has_value;          /* that the question asks for, as its key or for once_per */
-} relmq__dead_letter;
+} relmq__trace_letter;
 
-typedef struct relmq__dead_letters { /* all that were read */
-	relmq__dead_letter *all;
+typedef struct relmq__trace_letters { /* all that were read */
+	relmq__trace_letter *all;
 	size_t count, room;
 	int64_t read_us; /* before the first was read, by the database's clock */
 	bool *is_whole;  /* for each of dlx.queues: its parking queue has no other messages; NULL: none was read */
-} relmq__dead_letters;
+} relmq__trace_letters;
 
 typedef struct relmq__trace_search {
 	relmq__trace *trace;
@@ -60,7 +60,7 @@ typedef struct relmq__trace_search {
 	relmq__trace_names step_consumers; /* in message_step; none if that table cannot be read */
 	relmq__trace_id ids[RELMQ__TRACE_MESSAGES_MAX];
 	size_t id_count;
-	relmq__dead_letters letters;
+	relmq__trace_letters letters;
 	bool has_sagas;      /* message_saga can be read */
 	bool has_sought;     /* message_sought can be read */
 	bool has_once_per;   /* the columns of addition 32 can be read in message_inbox */
@@ -88,7 +88,7 @@ void relmq__trace_message_without_id(relmq__trace_search *s, const char *queue, 
 
 /* --- trace.c --------------------------------------------------------------------------------- */
 
-/** RELMQ_EINVAL: the question is not as trace.h describes it. */
+/** RELMQ_EINVAL: the question is not as timeline.h describes it. */
 [[nodiscard]] relmq_code relmq__trace_check(const relmq__trace_question *q, relmq__error *err);
 /** Adds what the database and the parking queues know to a trace, which may have the paths of other services. With
  *  `knows_all_paths`, a queue of the database that no path names is a gap. */

@@ -6,6 +6,7 @@
 
 #include "admin/audit/services/answer.h"
 #include "admin/trace/timeline/search.h"
+#include "admin/trace/timeline/trace.h"
 #include "program/proposal.h"
 
 /* --- one answer ------------------------------------------------------------------------------ */

@@ -6,6 +6,7 @@
 #ifndef RELMQ_ADMIN_TRACE_TIMELINE_TIMELINE_H
 #define RELMQ_ADMIN_TRACE_TIMELINE_TIMELINE_H
 
+#include "admin/lookup/sagas.h"
 #include "admin/lookup/state.h"
 #include "base/buf.h"
 
@@ -16,6 +17,15 @@
 #define RELMQ__TRACE_STEP_BEGUN "begun"
 
 enum { RELMQ__TRACE_MESSAGES_MAX = 100, RELMQ__TRACE_TIME_SIZE = 32 };
+
+typedef struct relmq__trace_question {
+	const char *value; /* 1 to 255 bytes; may be "" if there are `ids` */
+	bool as_id;        /* a message's id; or, if it ends in '/', the prefix of ids */
+	bool as_key;       /* a business key, or a value of once_per */
+	const char *ids;   /* NULL, or further ids to trace: each in hex digits, and followed by a dot */
+	int64_t since_ms;  /* finished messages are searched at least so far back, however long that takes */
+	bool is_patient;   /* no request waits for the answer, so the bounds are wider */
+} relmq__trace_question;
 
 /* What can happen to a message in this database. The events of steps, sagas and other services have only a name. */
 #define RELMQ__EVENT_LIST(X)      \
@@ -149,6 +159,12 @@ void relmq__trace_add_note(relmq__trace *t, const char *fmt, ...) __attribute__(
  *  The caller adds a note with the cause. */
 bool relmq__trace_add_gap(relmq__trace *t, const char *place);
 void relmq__trace_add_path(relmq__trace *t, relmq__trace_path path);
+
+/* --- saga.c ---------------------------------------------------------------------------------- */
+
+/** Puts a saga's row into words, for `relmq trace`, `relmq saga show` and the page. Adds an event for each entry of the
+ *  history, named after the state that followed, and one place. */
+void relmq__trace_saga(relmq__trace *t, const relmq__seen_saga *saga);
 
 /* --- verdict.c ------------------------------------------------------------------------------- */
 

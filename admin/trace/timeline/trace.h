@@ -3,18 +3,8 @@
 #ifndef RELMQ_ADMIN_TRACE_TIMELINE_TRACE_H
 #define RELMQ_ADMIN_TRACE_TIMELINE_TRACE_H
 
-#include "admin/lookup/sagas.h"
 #include "admin/trace/timeline/timeline.h"
 #include "db/session.h"
-
-typedef struct relmq__trace_question {
-	const char *value; /* 1 to 255 bytes; may be "" if there are `ids` */
-	bool as_id;        /* a message's id; or, if it ends in '/', the prefix of ids */
-	bool as_key;       /* a business key, or a value of once_per */
-	const char *ids;   /* NULL, or further ids to trace: each in hex digits, and followed by a dot */
-	int64_t since_ms;  /* finished messages are searched at least so far back, however long that takes */
-	bool is_patient;   /* no request waits for the answer, so the bounds are wider */
-} relmq__trace_question;
 
 /* How a trace gets a session with the database. It holds none while it waits for other services, which may be asking
  * this one at the same moment. */
@@ -24,7 +14,7 @@ typedef struct relmq__trace_sessions {
 	void *arg;
 } relmq__trace_sessions;
 
-/* Free `t` also after a failure of these three functions. RELMQ_EINVAL: the question is not as described above. */
+/* Free `t` also after a failure of these three functions. RELMQ_EINVAL: the question is malformed. */
 
 /** Searches the database, the parking queues and all configured services. Waits for the services twice, each time for
  *  the longest of their time-outs at most. */
@@ -39,11 +29,5 @@ typedef struct relmq__trace_sessions {
 
 /** `for_service`: as the answer to RELMQ__ASK_TRACE. */
 void relmq__trace_json(const relmq__trace *t, bool for_service, relmq__buf *b);
-
-/* --- saga.c ---------------------------------------------------------------------------------- */
-
-/** Puts a saga's row into words, for `relmq trace`, `relmq saga show` and the page. Adds an event for each entry of the
- *  history, named after the state that followed, and one place. */
-void relmq__trace_saga(relmq__trace *t, const relmq__seen_saga *saga);
 
 #endif

@@ -165,7 +165,8 @@ class WithoutBroker(Payments):
         whole = self.places("start")
         (undo,) = [msg_id for msg_id, consumer, _ in whole if consumer == "ledger.undo"]
         self.assertEqual((self.places("anna"), self.places(undo)), (whole, whole))
-        self.assertIn("anna was undone: undone in saga pay; 2 left out in mail, mail.undo; ", self.relmq("trace", "anna"))
+        self.assertIn("anna was undone: undone in saga pay; 2 left out in mail, mail.undo; ",
+                      self.relmq("trace", "anna"))
 
 
 class TwoServices(Payments):
@@ -203,7 +204,8 @@ class TwoServices(Payments):
         self.until_verdict("6", "6 has failed in part: parked in ledger at accounts; done in loyalty.")
 
         self.stop(relay, self.servers_of_pages[1])
-        self.until_verdict("5004", "5004 is done wherever it was found: done in loyalty. Not searched: service accounts.")
+        self.until_verdict(
+            "5004", "5004 is done wherever it was found: done in loyalty. Not searched: service accounts.")
 
     def test_an_unsent_message_is_found_by_the_value_that_its_receiver_reads(self):
         self.ledger.sql("INSERT INTO message_outbox (msg_id, routing_key, payload)"
