@@ -26,7 +26,7 @@ class Record(Actions):
         self.assertEqual(self.sql(HEAD), "replay orders ticket 17 2 1")
         self.assertEqual(self.sql("SELECT what FROM message_action WHERE what <> ''"), "relmq parked replay --yes a")
         self.assertRegex(self.trace("a"), rf"action +a +replay by \S+@{socket.gethostname()}, in action \d+: ticket 17")
-        self.call("relmq", "trace", "b", config=CONFIG, status=1)
+        self.assertNotIn("action", self.call("relmq", "trace", "b", config=CONFIG))
 
     def test_a_drop_is_recorded_before_the_ack_and_can_be_imported_from_the_record(self):
         self.in_queue("a", body='{"name":"Zoë\\\\"}')
