@@ -13,25 +13,19 @@
 
 enum {
 	CODE_MAX = 6,       /* digits of an error number */
-	ID_DIGITS = 4,      /* so many digits in a row make an id of a word: sha256 is a name, INV2024 is none */
 	HEX_MIN = 7,        /* characters of an id in hex digits */
 	RANDOM_MIN = 12,    /* characters of an id in random letters */
 	LIST_WORD_MAX = 24, /* bytes of a word in the lists below */
+	/* These two bound each look ahead, so that the time stays linear. */
+	MAILBOX_MAX = 64, /* bytes before the @ of an address: RFC 5321 */
+	QUOTED_MAX = 600, /* bytes between quotes: an error text of MySQL has at most 512 */
 };
 
 /* Each list has a blank before and after each word, and the words are in lower case, without - and _. */
-static const char before_code[] = " error err errno errorcode errcode code status statuscode httpstatus http sqlstate"
-                                  " statement signal exit exitcode exited version parameter argument ";
-static const char before_http_status[] = " returned returns answered answers responded replied said says response got"
-                                         " received with failed failure ";
-static const char after_http_status[] =
-    " bad unauthorized payment forbidden not method request conflict gone precondition unsupported unprocessable too"
-    " internal service gateway client server error response from ";
-static const char before_name[] = " column field table constraint index property attribute header procedure function"
-                                  " database schema ";
-static const char before_value[] =
-    " entry value string input id uuid email sku customer user account order invoice payment product article item"
-    " tenant coupon zip postal ";
+static const char before_code[] =
+    " error err errno errcode code status statement signal exit exited returned version parameter argument ";
+static const char before_name[] = " column field table constraint index key ";
+static const char numbered_things[] = " order invoice customer user account product item sku row ";
 static const char in_dates[] = " mon tue wed thu fri sat sun jan feb mar apr may jun jul aug sep oct nov dec ";
 static const char units[] = " ms us ns sec min kb mb gb kib mib gib kg px st nd rd th ";
 
@@ -42,8 +36,9 @@ typedef struct word {
 
 typedef struct reader {
 	const char *begin;
-	word last, last_but_one; /* `last` is empty unless the text since then only leads up to a value */
-	const char *value_end;   /* of the last value in the reason; or NULL */
+	word before[3];        /* the last words, latest first; empty unless the text since only leads up to a value */
+	bool is_labelled;      /* a colon, an equals sign or an opening parenthesis has come since the last word */
+	const char *value_end; /* of the last value in the reason; or NULL */
 	relmq__pattern pattern;
 	size_t len;
 	bool is_cut;
@@ -114,58 +109,44 @@ static bool is_listed(word w, const char *list)
 	return strstr(list, sought) != NULL;
 }
 
-static bool ends_with(word w, const char *end)
-{
-	return w.len > strlen(end) && memcmp(w.at + w.len - strlen(end), end, strlen(end)) == 0;
-}
-
 /* --- what the words before announce ----------------------------------------------------------- */
-
-/* As in "error 1062" and "status_code":422, but not in "zip code 50667". */
-static bool expects_code(const reader *r)
-{
-	const bool is_other_code = is_listed(r->last, " code ") && is_listed(r->last_but_one, before_value);
-	return is_listed(r->last, before_code) && !is_other_code;
-}
 
 static bool expects_name(const reader *r)
 {
-	return is_listed(r->last, before_name) ||
-	    (is_listed(r->last, " key ") && is_listed(r->last_but_one, " for missing unknown "));
+	return is_listed(r->before[0], before_name);
 }
 
+/* As in "order 450" and "order_id":450. In "order":409, the number may be what is wrong with the order. */
 static bool expects_id(const reader *r)
 {
-	return is_listed(r->last, " id uuid ") || ends_with(r->last, "_id") || ends_with(r->last, "-id") ||
-	    ends_with(r->last, "Id") || ends_with(r->last, "_ID");
+	const word w = r->before[0];
+	if (w.len > 2 && is_listed((word){ w.at + w.len - 2, 2 }, " id "))
+		return is_listed((word){ w.at, w.len - 2 }, numbered_things);
+	return is_listed(w, numbered_things) && !r->is_labelled;
 }
 
-/* As in "Duplicate entry 'anna'", but not in "missing value 'phone'". */
-static bool expects_value(const reader *r)
+/* As in "error 1062", "SMTP 450", "violation: 1062" and "(1062, ...)", and at the start of the reason. */
+static bool may_be_code(const reader *r, word w)
 {
-	return (is_listed(r->last, before_value) || expects_id(r)) && !is_listed(r->last_but_one, " missing ");
+	const word last = r->before[0];
+	const char *after = w.at + w.len;
+	const size_t len_max = strncmp(w.at, "0x", 2) == 0 ? strlen("0x80070005") : CODE_MAX;
+	if (w.len > len_max || expects_id(r) || (is_one_of(after[0], ".:") && is_digit(after[1])))
+		return false;
+
+	const bool follows_acronym = count_of(last, is_upper) > 1 && count_of(last, is_lower) == 0;
+	return w.at == r->begin || r->is_labelled || follows_acronym || is_listed(last, before_code);
+}
+
+/* MySQL's "Duplicate entry 'anna'" and "Incorrect integer value: 'abc'". Other quoted words may tell the cause. */
+static bool expects_quoted_value(const reader *r)
+{
+	const word *w = r->before;
+	return (is_listed(w[1], " duplicate ") && is_listed(w[0], " entry ") && !r->is_labelled) ||
+	    (is_listed(w[2], " incorrect ") && is_listed(w[0], " value ") && r->is_labelled);
 }
 
 /* --- values ----------------------------------------------------------------------------------- */
-
-static bool is_code(const reader *r, word number)
-{
-	const char *after = number.at + number.len;
-	const bool is_in_brackets = number.at > r->begin && number.at[-1] == '(';
-	if (number.len > CODE_MAX || (is_one_of(after[0], ".:") && is_digit(after[1])))
-		return false;
-	if (expects_code(r))
-		return true;
-
-	/* Python's drivers for MySQL write (1062, "Duplicate entry"). */
-	if (is_in_brackets && strncmp(after, ", ", 2) == 0 && is_one_of(after[2], "'\""))
-		return true;
-
-	if (number.len != 3 || !is_one_of(number.at[0], "45") || expects_value(r))
-		return false;
-	return number.at == r->begin || is_in_brackets || is_listed(r->last, before_http_status) ||
-	    (after[0] == ' ' && is_listed(word_at(after + 1), after_http_status));
-}
 
 /* As in cus_NffrFeUfNV2Hib. A name in camel case has fewer capitals, or neither a digit nor such a prefix. */
 static bool is_random(word w)
@@ -185,22 +166,29 @@ static bool is_hex(word w)
 	return w.len >= HEX_MIN && strspn(w.at, DIGITS "abcdefABCDEF-") >= w.len;
 }
 
-/* Whether a word that has a digit, but does not begin with one, is an id such as order-17, INV2024001 or A1B2C3. */
+/* The length of what tells the kind of an id, such as "order-" or "cus_"; or 0. */
+static size_t kind_length(word id)
+{
+	const size_t len = strspn(id.at, is_upper(id.at[0]) ? UPPER : LOWER);
+	return len > 0 && is_one_of(id.at[len], "-_") && !(len == 8 && is_hex(id)) ? len + 1 : 0;
+}
+
+/* Whether a word that has a digit, but does not begin with one, is an id such as order-17, INV2024001 or A1B2C3.
+ * ORD-4711 has the shape of ORA-00942, and line-2 is a name. */
 static bool has_shape_of_id(word w)
 {
 	size_t runs = 0;
 	for (size_t i = 0; i < w.len; i++) {
 		const size_t run = strspn(w.at + i, DIGITS);
-		if (run == 0)
-			continue;
-
-		const bool stands_alone = w.at[i - 1] == '-' && i + run == w.len;
-		runs++;
-		if (run >= ID_DIGITS || stands_alone || runs == 3)
+		runs += run > 0;
+		if (run > CODE_MAX || runs == 3)
 			return true;
 		i += run;
 	}
-	return is_hex(w);
+
+	const size_t kind = kind_length(w);
+	const bool is_numbered = kind > 0 && w.at[kind - 1] == '-' && kind + count_of(w, is_digit) == w.len;
+	return is_numbered ? is_listed((word){ w.at, kind }, numbered_things) : is_hex(w) || is_random(w);
 }
 
 static bool is_value(const reader *r, word w)
@@ -214,41 +202,34 @@ static bool is_value(const reader *r, word w)
 	}
 	if (digits == 0)
 		return is_random(w) && !expects_name(r);
-	if (digits == w.len)
-		return !is_code(r, w);
 
-	const bool is_long_hex = is_hex(w) && w.len > 2 * HEX_MIN;
-	const bool is_error_name = w.at[0] == 'E' && digits + 1 == w.len && digits <= CODE_MAX && !expects_value(r);
-	if (is_long_hex || expects_id(r))
-		return true;
-	if (expects_name(r) || is_error_name || is_listed(w, " utf8 utf16 sha1 sha256 sha512 "))
+	if (is_digit(w.at[0]) || (w.at[0] == '-' && is_digit(w.at[1]))) {
+		/* 5s and 5ms are values, and 2fa and 3ds are names. */
+		const size_t number = strspn(w.at, DIGITS);
+		const word unit = { w.at + number, w.len - number };
+		if (is_listed(unit, units))
+			return true;
+		if (number == 1 && unit.len > 1 && count_of(unit, is_lower) == unit.len)
+			return false;
+
+		const bool may_be_status = w.len == 3 && digits == 3 && is_one_of(w.at[0], "45") && !expects_id(r);
+		return !may_be_code(r, w) && (!may_be_status || (after[0] == '.' && is_digit(after[1])));
+	}
+
+	if (expects_name(r))
 		return false;
-	if (expects_code(r) && (!is_listed(r->last, " error err ") || after[0] != ' '))
-		return false; /* "error ORA-00942:" has a code, and "error: order-17 is unknown" has none */
 
-	/* 2fa and 3ds are names, and 5s and 5ms are none. */
-	if (is_digit(w.at[0]) && digits == 1 && w.len > 2 && count_of(w, is_lower) == w.len - 1)
-		return is_listed((word){ w.at + 1, w.len - 1 }, units);
-	if (is_digit(w.at[0]) || (w.at[0] == '-' && is_digit(w.at[1])))
-		return true;
-
-	const bool follows_noun = expects_value(r) && count_of(w, is_lower) == 0;
-	const bool names_message = is_listed(r->last, " message ") && is_listed(r->last_but_one, " with for ");
-	return follows_noun || names_message || has_shape_of_id(w) || is_random(w);
-}
-
-/* The length of what tells the kind of an id, such as "order-" or "cus_"; or 0. */
-static size_t kind_length(word id)
-{
-	const size_t len = strspn(id.at, is_upper(id.at[0]) ? UPPER : LOWER);
-	return len > 0 && is_one_of(id.at[len], "-_") && !(len == 8 && is_hex(id)) ? len + 1 : 0;
+	/* As in "order A12", and in relmq's own "conflict with message m1". */
+	const bool is_announced = (expects_id(r) && count_of(w, is_lower) <= 1) ||
+	    (is_listed(r->before[1], " with for ") && is_listed(r->before[0], " message ") && !r->is_labelled);
+	return is_announced || has_shape_of_id(w);
 }
 
 /* The length of the mail address that begins here; or 0. */
 static size_t address_length(const char *at)
 {
 	size_t len = 0;
-	while (is_letter_or_digit(at[len]) || is_one_of(at[len], ".+-_"))
+	while (len < MAILBOX_MAX && (is_letter_or_digit(at[len]) || is_one_of(at[len], ".+-_")))
 		len++;
 	if (len == 0 || at[len] != '@')
 		return 0;
@@ -265,11 +246,11 @@ static size_t address_length(const char *at)
  * 'O'Brien'. */
 static size_t quoted_length(const reader *r, const char *at)
 {
-	if (!is_one_of(at[0], "'\"`") || (at > r->begin && is_letter_or_digit(at[-1])))
+	if (at > r->begin && is_letter_or_digit(at[-1]))
 		return 0;
 
 	const bool is_escaped = at > r->begin && at[-1] == '\\'; /* in a string of JSON */
-	for (size_t i = 1; at[i] != '\0'; i++)
+	for (size_t i = 1; i <= QUOTED_MAX && at[i] != '\0'; i++)
 		if (at[i] == at[0] && (is_escaped || at[i - 1] != '\\') && !is_letter_or_digit(at[i + 1]))
 			return i + 1;
 	return 0;
@@ -296,33 +277,28 @@ static void put_value(reader *r, const char *end)
 
 static void note_word(reader *r, word w)
 {
-	r->last_but_one = r->last;
-	r->last = w;
+	r->before[2] = r->before[1];
+	r->before[1] = r->before[0];
+	r->before[0] = w;
+	r->is_labelled = false;
 }
 
-/* Returns the number of bytes that it has read, as the next two functions do. */
-static size_t read_quoted(reader *r, const char *at, size_t len)
+/* Returns the number of bytes that it has read, as the next two functions do. Reads nothing of most quoted texts: they
+ * may be whole sentences, as in JSON. */
+static size_t read_quoted(reader *r, const char *at)
 {
-	const word inside = { at + 1, len - 2 };
-	const bool is_sql_name = at[0] == '`' && word_at(inside.at).len == inside.len && !is_digit(inside.at[0]) &&
-	    memchr(inside.at, '-', inside.len) == NULL;
+	if (!is_one_of(at[0], "'\"`"))
+		return 0;
 
-	/* In "customer": "is blocked", the quotes hold no customer. */
-	const bool follows_colon = r->last.len > 0 && memchr(r->last.at, ':', (size_t) (at - r->last.at)) != NULL;
-	const bool is_sentence =
-	    follows_colon && memchr(inside.at, ' ', inside.len) != NULL && !is_listed(r->last, " value string ");
+	const bool holds_value = at[0] == '\'' && expects_quoted_value(r);
+	const size_t len = holds_value || expects_name(r) ? quoted_length(r, at) : 0;
+	if (len == 0)
+		return 0;
 
-	if (expects_value(r) && !is_sentence) {
-		keep(r, at, 1);
-		keep(r, "*", 1);
-		keep(r, at, 1);
-	} else if (expects_name(r) || is_sql_name) {
+	if (holds_value)
+		keep(r, "'*'", strlen("'*'"));
+	else
 		keep(r, at, len);
-	} else { /* may be a whole sentence, as in JSON */
-		keep(r, at, 1);
-		return 1;
-	}
-
 	note_word(r, (word){});
 	return len;
 }
@@ -353,9 +329,12 @@ static size_t read_word(reader *r, word w)
 /* One * stands for all of 10.50, "1, 2, 3" or "2027-01-10 13:11:20", so that 10 and 10.50 give the same pattern. */
 static size_t read_rest_of_value(reader *r, const char *at)
 {
+	if (at != r->value_end)
+		return 0;
+
 	const size_t gap = strspn(at, ".,:+ ");
 	const word next = word_at(at + gap);
-	if (at != r->value_end || gap == 0 || gap > 2 || next.len == 0)
+	if (gap == 0 || gap > 2 || next.len == 0)
 		return 0;
 	if (!is_value(r, next) || address_length(next.at) > 0)
 		return 0;
@@ -369,18 +348,20 @@ relmq__pattern relmq__pattern_of(const char *reason)
 	reader r = { reason, .pattern.group = UINT64_C(0xcbf29ce484222325) };
 
 	for (const char *at = reason; *at != '\0';) {
-		const size_t rest = read_rest_of_value(&r, at), quoted = quoted_length(&r, at);
+		const size_t rest = read_rest_of_value(&r, at);
+		const size_t quoted = read_quoted(&r, at);
 		const word w = word_at(at);
 
 		if (rest > 0) {
 			at += rest;
 		} else if (quoted > 0) {
-			at += read_quoted(&r, at, quoted);
+			at += quoted;
 		} else if (w.len > 0) {
 			at += read_word(&r, w);
 		} else {
 			if (!is_one_of(*at, " :=#[(\"'\\"))
 				note_word(&r, (word){});
+			r.is_labelled = r.is_labelled || is_one_of(*at, ":=(");
 			keep(&r, at++, 1);
 		}
 	}
