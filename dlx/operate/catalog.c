@@ -14,6 +14,7 @@
 #include "db/literal.h"
 #include "dlx/table/parked_table.h"
 #include "mq/connection.h"
+#include "mq/encoding.h"
 #include "records/message/conflict.h"
 #include "records/queues/ladder_names.h"
 
@@ -44,6 +45,7 @@ typedef struct run {
 	relmq__search *search;
 	const char *queue;
 	uint64_t left_out;          /* of the table or the queue that is being searched: messages that may match */
+	uint64_t compressed;        /* likewise: those whose body cannot be searched */
 	bool no_broker;             /* none is configured, or it does not answer */
 	volatile sig_atomic_t stop; /* a copy of the catalog's `stop`, in the type that a walk reads */
 } run;
@@ -99,6 +101,25 @@ static void note_left_out(run *r, const char *why)
 	r->left_out = 0;
 }
 
+static void note_compressed(run *r)
+{
+	r->left_out = r->compressed;
+	r->compressed = 0;
+	note_left_out(r, "compressed bodies are not searched");
+}
+
+static bool is_compressed(const relmq__found *m)
+{
+	static const char member[] = "\"content_encoding\"";
+	const char *at = strstr(m->parts[RELMQ__FOUND_PROPERTIES].bytes, member);
+	if (at == NULL)
+		return false;
+
+	at += strlen(member);
+	at += strspn(at, " :\"");
+	return relmq__encoding_next(&(amqp_bytes_t){ strcspn(at, "\""), (void *) at }) != NULL;
+}
+
 static bool names_handles(const relmq__search *s, bool of_rows)
 {
 	bool some = s->handle_count == 0;
@@ -109,7 +130,7 @@ static bool names_handles(const relmq__search *s, bool of_rows)
 
 /* --- the table -------------------------------------------------------------------------------- */
 
-enum { R_ID = RELMQ__FOUND_PARTS, R_QUEUE, R_SIZE, R_ATTEMPTS, R_WRITTEN, R_BORN, R_IS_CONFLICT };
+enum { R_ID = RELMQ__FOUND_PARTS, R_QUEUE, R_SIZE, R_ATTEMPTS, R_WRITTEN, R_BORN, R_IS_CONFLICT, R_HAS_TEXT };
 
 static void add_condition(relmq__buf *sql, const char *before, const char *value, const char *after)
 {
@@ -125,22 +146,33 @@ static const char *index_for(const relmq__search *s)
 	return s->msg_id != NULL ? "msg_id" : "replay";
 }
 
+static void add_has_text(relmq__buf *sql, const char *text)
+{
+	static const char *const searched[] = { "msg_id", "business_key", "type", "reason", "payload" };
+	if (text == NULL) {
+		relmq__buf_adds(sql, "TRUE");
+		return;
+	}
+
+	for (size_t i = 0; i <= RELMQ__FOUND_BODY; i++)
+		relmq__sql_addf(sql, "%sINSTR(CAST(%s AS BINARY), %s:bytes)", i == 0 ? "(" : " OR ", searched[i], text);
+	relmq__buf_adds(sql, ") IS TRUE");
+}
+
 /* Builds the search in message_parked. The index `replay` has the waiting rows together, in the order of their ids,
  * except for those with a replay_at. */
 static void select_rows(relmq__buf *sql, const relmq__search *s)
 {
-	static const char *const searched[] = { "msg_id", "business_key", "type", "reason", "payload" };
-
 	relmq__buf_adds(sql, "SELECT COALESCE(msg_id, ''), business_key, type, reason, ");
 	if (s->whole)
 		relmq__buf_addf(sql, "LEFT(payload, %d), properties, headers", RELMQ__FOUND_BODY_MAX);
 	else
-		relmq__buf_adds(sql, "'', '', ''");
-	relmq__buf_addf(sql,
+		relmq__buf_adds(sql, s->text != NULL ? "'', properties, ''" : "'', '', ''");
+	relmq__buf_adds(sql,
 	    ", id, queue, OCTET_LENGTH(payload), attempts, COALESCE(FLOOR(UNIX_TIMESTAMP(published_at)), -1),"
-	    " " RELMQ__PARKED_BORN_US ", " RELMQ__SQL_CONFLICT_STAYS_PARKED
-	    " FROM message_parked FORCE INDEX (%s) WHERE replayed_at IS NULL",
-	    index_for(s));
+	    " " RELMQ__PARKED_BORN_US ", " RELMQ__SQL_CONFLICT_STAYS_PARKED ", ");
+	add_has_text(sql, s->text);
+	relmq__buf_addf(sql, " FROM message_parked FORCE INDEX (%s) WHERE replayed_at IS NULL", index_for(s));
 
 	for (size_t i = 0; i < s->handle_count; i++)
 		relmq__buf_addf(sql, "%s%llu%s", i == 0 ? " AND id IN (" : ",", (unsigned long long) s->handles[i],
@@ -148,9 +180,11 @@ static void select_rows(relmq__buf *sql, const relmq__search *s)
 	add_condition(sql, " AND queue = ", s->queue, "");
 	add_condition(sql, " AND msg_id = ", s->msg_id, "");
 
-	for (size_t i = 0; s->text != NULL && i <= RELMQ__FOUND_BODY; i++) {
-		relmq__buf_addf(sql, "%sINSTR(CAST(%s AS BINARY), ", i == 0 ? " AND (" : " OR ", searched[i]);
-		add_condition(sql, "", s->text, i == RELMQ__FOUND_BODY ? "))" : ")");
+	/* Rows that may be compressed are read too, so that they can be counted. */
+	if (s->text != NULL) {
+		relmq__buf_adds(sql, " AND (INSTR(properties, 'content_encoding') OR ");
+		add_has_text(sql, s->text);
+		relmq__buf_adds(sql, ")");
 	}
 
 	relmq__buf_addf(sql, " LIMIT %d", s->whole ? 1 : RELMQ__FOUND_MAX);
@@ -168,7 +202,9 @@ static void offer_row(run *r, MYSQL_ROW row, const unsigned long *lengths)
 
 	if (r->search->group != 0 && m.group != r->search->group)
 		return;
-	if (queue == NULL)
+	if (relmq__field_number(row[R_HAS_TEXT]) == 0)
+		r->compressed += is_compressed(&m);
+	else if (queue == NULL)
 		r->left_out++;
 	else
 		r->search->found(r->search->arg, queue->queue, &m);
@@ -190,6 +226,7 @@ static relmq_code search_table(run *r, relmq__error *err)
 	for (MYSQL_ROW row; (row = mysql_fetch_row(res)) != NULL; count++)
 		offer_row(r, row, mysql_fetch_lengths(res));
 	note_left_out(r, "their queue is not configured");
+	note_compressed(r);
 	if (count == RELMQ__FOUND_MAX)
 		add_note(r, "only the first million rows were read", "");
 
@@ -214,6 +251,8 @@ static void offer_copied(void *arg, const relmq__found *m)
 		has_text = memmem(m->parts[i].bytes, m->parts[i].len, s->text, strlen(s->text)) != NULL;
 	if (has_text)
 		s->found(s->arg, r->queue, m);
+	else if (is_compressed(m))
+		r->compressed++;
 	else if (m->parts[RELMQ__FOUND_BODY].len < m->size)
 		r->left_out++;
 }
@@ -289,6 +328,7 @@ static relmq_code search_queue(run *r, cached_queue *s, relmq__error *err)
 	if (code == RELMQ_OK)
 		code = relmq__copy_each(&s->copy, offer_copied, r, err);
 	note_left_out(r, "of large bodies only the beginning was searched");
+	note_compressed(r);
 
 	(void) pthread_mutex_unlock(&s->mutex);
 	return code;

@@ -1,6 +1,7 @@
 /* admin/show/page/plan.c - one field for each member of an action. A missing field is NULL, and an empty one is "". */
 #include "admin/show/page/plan.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -67,6 +68,38 @@ static void read_action(relmq__plan *p)
 	}
 }
 
+relmq_code relmq__plan_check_fields(const relmq__form *form, const char *known, relmq__error *err)
+{
+	for (const relmq__field *f = form->fields; f < form->fields + form->count; f++) {
+		char sought[32];
+		const int len = snprintf(sought, sizeof(sought), " %s ", f->name);
+		if (f->name[0] == '\0' && f->len == 0) /* as in "parked?&queue=orders" */
+			continue;
+		if (len >= (int) sizeof(sought) || strchr(f->name, ' ') != NULL || strstr(known, sought) == NULL)
+			return relmq__fail(err, RELMQ_EINVAL, 0, "this address takes no parameter \"%s\"", f->name);
+
+		const bool is_body = strcmp(f->name, "body") == 0 || strcmp(f->name, "text") == 0;
+		if (!is_body && strlen(f->value) < f->len)
+			return relmq__fail(err, RELMQ_EINVAL, 0, "the parameter \"%s\" has a NUL byte", f->name);
+	}
+	return RELMQ_OK;
+}
+
+static const char *fields_of(relmq__action_kind kind)
+{
+#define OF_ALL " do all item forced plan why token seal "
+	if (kind <= RELMQ__ACT_DROP)
+		return OF_ALL "queue search group pattern body text ";
+	if (relmq__action_is_on_waiting(kind))
+		return OF_ALL "queue search msg_id key ";
+	if (relmq__action_is_on_queue(kind))
+		return OF_ALL "queue ";
+	if (kind < RELMQ__ACT_SAGA_RETRY)
+		return OF_ALL "exchange routing_key to_exchange to_routing_key ";
+	return OF_ALL "saga saga_id ";
+#undef OF_ALL
+}
+
 relmq_code relmq__plan_read(relmq__plan *p, const relmq__form *form, const char *text, relmq__error *err)
 {
 	if (form != NULL)
@@ -85,5 +118,5 @@ relmq_code relmq__plan_read(relmq__plan *p, const relmq__form *form, const char 
 	/* A form in which no box is ticked must not mean everything. */
 	if (p->action.item_count == 0 && value_of(&p->form, "all") == NULL)
 		return relmq__fail(err, RELMQ_EINVAL, 0, "nothing is chosen: go back, and tick at least one box");
-	return RELMQ_OK;
+	return relmq__plan_check_fields(&p->form, fields_of(p->action.kind), err);
 }

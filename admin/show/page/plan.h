@@ -15,6 +15,9 @@ typedef struct relmq__plan {
 	char *text;
 } relmq__plan;
 
+/** Refuses a field that is not among the `known` names, each with a blank before and after it, or whose value has a NUL
+ *  byte. A filter that is ignored would select more than it says. */
+[[nodiscard]] relmq_code relmq__plan_check_fields(const relmq__form *form, const char *known, relmq__error *err);
 /** Appends the query of a URL: all of `a` but who, why and rate. */
 void relmq__plan_write(relmq__buf *out, const relmq__action *a);
 /** Reads the action from the fields of `form`, which it borrows, and then from `text`. Either may be NULL. `p` must be

@@ -184,8 +184,9 @@ void relmq__page_waiting_end(const relmq__page_waiting *p)
 		RELMQ__HTML(p->out, "</p>\n");
 	} else if (!p->any) {
 		RELMQ__HTML(p->out, "<p class='card quiet' id='none'>%s</p>\n",
-		    p->key != NULL || p->search != NULL ? "No message was found."
-		                                        : "No message waits, and no call is open.");
+		    p->key != NULL || p->search != NULL
+		        ? "No message was found."
+		        : "No message waits, and no call is open. Any that were just shown have moved on.");
 	}
 
 	relmq__page_end(p->out);

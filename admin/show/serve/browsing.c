@@ -4,6 +4,7 @@
 
 #include "admin/messages/outbox/outbox.h"
 #include "admin/show/page/acting.h"
+#include "admin/show/page/plan.h"
 #include "admin/show/serve/routes.h"
 #include "admin/trace/saga/command.h"
 #include "admin/trace/timeline/trace.h"
@@ -12,6 +13,9 @@
 
 relmq_code relmq__route_parked(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq__error *err)
 {
+	if (relmq__plan_check_fields(&r->form, " queue search group offset ", err) != RELMQ_OK)
+		return err->code;
+
 	relmq__browse *b = calloc(1, sizeof(*b));
 	if (b == NULL)
 		return relmq__fail_nomem(err);
@@ -49,6 +53,9 @@ static relmq_code show_message(relmq__web_routes *routes, relmq__db *db, relmq__
  * other: an id may be parked in several queues, in the table and in the broker, or twice. */
 relmq_code relmq__route_message(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq__error *err)
 {
+	if (relmq__plan_check_fields(&r->form, " queue item id ", err) != RELMQ_OK)
+		return err->code;
+
 	const uint64_t item = relmq__form_number(&r->form, "item");
 	const char *id = relmq__form_text(&r->form, "id"), *queue = relmq__form_text(&r->form, "queue");
 	if (item == 0 && id == NULL)
@@ -77,6 +84,9 @@ relmq_code relmq__route_message(relmq__web_routes *routes, relmq__db *db, relmq_
 
 relmq_code relmq__route_waiting(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq__error *err)
 {
+	if (relmq__plan_check_fields(&r->form, " queue id key reason ", err) != RELMQ_OK)
+		return err->code;
+
 	relmq__finder finder;
 	const char *only = relmq__form_text(&r->form, "queue");
 	relmq__page_waiting page = { &r->body, .id = relmq__form_text(&r->form, "id"),
@@ -104,10 +114,16 @@ relmq_code relmq__route_waiting(relmq__web_routes *routes, relmq__db *db, relmq_
 
 relmq_code relmq__route_outbox(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq__error *err)
 {
+	if (relmq__plan_check_fields(&r->form, " exchange routing_key offset ", err) != RELMQ_OK)
+		return err->code;
+
 	const relmq__field *exchange = relmq__form_find(&r->form, "exchange");
 	const relmq__field *routing_key = relmq__form_find(&r->form, "routing_key");
 	relmq__page_outbox page = { &r->body, .offset = relmq__form_number(&r->form, "offset") };
 	relmq__outbox_filter filter = { .states = 1U << RELMQ__FAILED | 1U << RELMQ__ABANDONED };
+
+	if ((exchange == NULL) != (routing_key == NULL))
+		return relmq__fail(err, RELMQ_EINVAL, 0, "a destination needs both exchange and routing_key");
 
 	page.ordered = routes->inspector->settings->publisher.ordering != RELMQ__ORDER_NONE;
 	if (exchange != NULL && routing_key != NULL) {
@@ -126,12 +142,17 @@ relmq_code relmq__route_outbox(relmq__web_routes *routes, relmq__db *db, relmq__
 relmq_code relmq__route_sagas(relmq__web_routes *routes, relmq__db *db, relmq__web_request *r, relmq__error *err)
 {
 	(void) routes;
+	if (relmq__plan_check_fields(&r->form, " saga state ", err) != RELMQ_OK)
+		return err->code;
+
 	const char *state = relmq__form_text(&r->form, "state");
 	relmq__sagas_request wanted = { .name = relmq__form_text(&r->form, "saga"), .limit = RELMQ__PAGE_ROWS };
 	for (relmq__saga_state s = RELMQ__SAGA_RUNNING; state != NULL && s < RELMQ__SAGA_STUCK; s++)
 		if (strcmp(state, relmq__sagas_state_word(s)) == 0)
 			wanted.state = s;
 	wanted.stuck = wanted.state == RELMQ__SAGA_NEW;
+	if (wanted.stuck && state != NULL && strcmp(state, relmq__sagas_state_word(RELMQ__SAGA_STUCK)) != 0)
+		return relmq__fail(err, RELMQ_EINVAL, 0, "this page lists no sagas in the state %s", state);
 
 	relmq__sagas found = { 0 };
 	bool more = false;

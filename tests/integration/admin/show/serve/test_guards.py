@@ -7,7 +7,7 @@ import socket
 import urllib.parse
 from concurrent.futures import ThreadPoolExecutor
 
-from tests.rig import SOON_S, Case, quick
+from tests.rig import SOON_S, Case, manage, quick
 
 from .test_http import MONITORED, PATHS, login
 
@@ -190,7 +190,8 @@ class OnTheStack(WithActions):
         self.act()
         self.sql("INSERT INTO message_outbox (routing_key, msg_id, payload, status) VALUES ('q', 'later', '', 3)")
         with ThreadPoolExecutor(4) as pool:
-            (place,) = set(pool.map(lambda _: self.post("/act", form).getheader("Location"), range(4)))
+            place, *others = sorted(pool.map(lambda _: self.post("/act", form).getheader("Location"), range(4)))
+        self.assertEqual(others, [place + "&again=1"] * 3)
         self.until(lambda: ">sent<" in self.get("/" + place, Authorization=ANNA).text)
         self.assertEqual(self.sql("SELECT status FROM message_outbox ORDER BY id").split(), ["0", "3"])
         self.assertEqual(self.record().count("<b>anna</b>: mended"), 1)
@@ -215,13 +216,48 @@ class OnTheStack(WithActions):
         names = ("id queue item group search offset last exchange routing_key saga saga_id state stop plan text body"
                  " seal to_exchange to_routing_key").split()
         for value in "", "%00", "%27%3E%3Cu%3E%FF", "9" * 300, "-1":
-            odd = "&".join(f"{name}={value}" for name in names)
             for path in ("parked?", "parked?queue=orders&", "message?", "message?queue=orders&item=1&", "outbox?",
                          "sagas?", "action?", "actions?", "preview?do=edit&queue=orders&item=1&",
                          "preview?do=drop&queue=orders&", "preview?do=redirect&", "preview?do=saga-skip&"):
-                answer = self.get(f"/{path}{odd}", Authorization=ANNA)
+                fields = dict.fromkeys(names, value)
+                while True:  # until only the parameters are left that the page takes
+                    answer = self.get(f"/{path}" + "&".join(map("=".join, fields.items())), Authorization=ANNA)
+                    if not (unknown := re.search(r'takes no parameter "(\w+)"', html.unescape(answer.text))):
+                        break
+                    del fields[unknown[1]]
                 self.assertIn(answer.status, (200, 400), (path, value, answer.text))
                 self.assertNotIn("<u>", answer.text)
+
+    def test_a_filter_is_never_ignored(self):
+        self.park()
+        self.act()
+        for path, said in [("preview?do=drop&all=1&queue=orders&id=m1", 'no parameter "id"'),
+                           ("preview?do=drop&all=1&queue=orders&exchange=x", 'no parameter "exchange"'),
+                           ("preview?do=park&all=1&queue=orders&reason=x", 'no parameter "reason"'),
+                           ("preview?do=park&all=1&queue=orders&key=44%00", "has a NUL byte"),
+                           ("waiting?search=x", 'no parameter "search"'), ("parked?key=44", 'no parameter "key"'),
+                           ("outbox?routing_key=x", "needs both"), ("sagas?state=done", "in the state done")]:
+            answer = self.get(f"/{path}", Authorization=ANNA)
+            self.assertEqual(answer.status, 400, path)
+            self.assertIn(said, html.unescape(answer.text))
+        for state in "stuck", "undoing", "running":
+            self.assertEqual(self.get(f"/sagas?state={state}", Authorization=ANNA).status, 200)
+
+    def test_a_search_counts_the_compressed_bodies(self):
+        self.park()
+        for msg_id, encoding in ("m1", "gzip"), ("m2", "UTF-8"), ("m119", "gzip"):
+            self.sql("UPDATE message_parked SET properties = %s WHERE msg_id = %s",
+                     f'{{"content_encoding": "{encoding}"}}', msg_id)
+        manage("POST", f"exchanges/{self.name}/amq.default/publish", {
+            "routing_key": "orders.parked", "properties": {"content_encoding": "gzip"},
+            "payload": "H4sIAAAAAAAAA6uuBQBDv6ajAgAAAA==", "payload_encoding": "base64"})
+        self.addCleanup(manage, "DELETE", f"queues/{self.name}/orders.parked/contents")
+        self.act()
+
+        page = self.get("/parked?search=m119", Authorization=ANNA).text
+        self.assertIn("<h2>1 message<", page)
+        for place in "message_parked", "orders":
+            self.assertIn(f"{place}: 1 message(s) are left out, because compressed bodies are not searched", page)
 
     def test_running_actions_are_bounded_and_end_with_the_server(self):
         self.park()
