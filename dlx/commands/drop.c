@@ -296,6 +296,7 @@ int relmq__dlx_drop(const relmq__settings *s, const relmq__args *a)
 	d.path = relmq__args_text(a, "--save");
 	name_file(&d);
 	relmq__command_action_init(&d.command, RELMQ__ACT_DROP, relmq__args_text(a, "--why"), a);
+	d.selected.action = &d.command;
 
 	d.mover.walk =
 	    (relmq__walk){ .decide = count_one, .meanwhile = report, .arg = &d, .stop = relmq__program_catch_stop() };

@@ -1,5 +1,7 @@
 /* dlx/commands/list.c - `relmq parked list`: prints a table, one JSON object a line, or the count of each kind. The
  * text comes from messages, so control bytes are never printed raw. */
+#include <string.h>
+
 #include "dlx/commands/commands.h"
 #include "dlx/commands/select.h"
 #include "dlx/commands/spool.h"
@@ -101,6 +103,8 @@ static void print_end(listing *l)
 		(void) fprintf(out, ", %llu of them in the table message_parked", (unsigned long long) l->rows);
 	if (w->there == 0 && (!l->selected.from_table || l->selected.no_database))
 		(void) fputs("; `relmq status` counts those in the table message_parked", out);
+	else if (l->by != NULL && strcmp(l->by, "reason") == 0 && l->count > 0)
+		(void) fputs("; --group GROUP selects one line", out);
 	else if (l->by == NULL && l->count > MANY)
 		(void) fputs("; --by reason tells how many there are of each kind", out);
 	(void) putc('\n', out);

@@ -460,6 +460,7 @@ int relmq__dlx_replay(const relmq__settings *s, const relmq__args *a)
 	c.mover = (relmq__mover){ .choose = choose, .edited = print_edit, .meanwhile = report, .arg = &c };
 
 	int status = relmq__selector_init(&c.selected, s, a, RELMQ__TO_SEND);
+	c.selected.action = &c.command;
 	if (status == RELMQ__EXIT_OK)
 		status = take_options(&c, a);
 	if (status != RELMQ__EXIT_OK)

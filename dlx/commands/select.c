@@ -3,9 +3,12 @@
 #include "dlx/commands/select.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "base/error.h"
 #include "base/fit.h"
+#include "db/literal.h"
 #include "dlx/operate/unlimited.h"
 #include "dlx/parking/resend.h"
 #include "program/program.h"
@@ -83,6 +86,14 @@ int relmq__selector_init(
 	if (s->reason != NULL && s->reason[0] == '\0')
 		return relmq__program_misuse("--reason takes a text: an empty one would select every message");
 
+	const char *group = relmq__args_text(a, "--group");
+	if (group != NULL && strlen(group) == RELMQ__GROUP_DIGITS &&
+	    strspn(group, "0123456789abcdef") == RELMQ__GROUP_DIGITS)
+		s->group = strtoull(group, NULL, 16);
+	if (group != NULL && s->group == 0)
+		return relmq__program_misuse(
+		    "--group takes a value of the column GROUP of `relmq parked list --by reason`");
+
 	int status = take_from(s, relmq__args_text(a, "--from"));
 	return status == RELMQ__EXIT_OK ? relmq__selector_check_queue(settings, s->queue) : status;
 }
@@ -91,8 +102,8 @@ int relmq__selector_init(
 
 bool relmq__selector_is_empty(const relmq__selector *s)
 {
-	return s->key == NULL && s->type == NULL && s->reason == NULL && s->older_ms == 0 && s->newer_ms == 0 &&
-	    s->attempts == 0 && s->limit == 0 && s->id_count == 0;
+	return s->key == NULL && s->type == NULL && s->reason == NULL && s->group == 0 && s->older_ms == 0 &&
+	    s->newer_ms == 0 && s->attempts == 0 && s->limit == 0 && s->id_count == 0;
 }
 
 static bool is_named(relmq__selector *s, const char *id)
@@ -112,13 +123,6 @@ static bool fits_age(const relmq__selector *s, int64_t age_s)
 static bool fits_name(const char *wanted, const char *name, size_t len)
 {
 	return wanted == NULL || (strlen(wanted) == len && memcmp(wanted, name, len) == 0);
-}
-
-static bool fits_reason(const char *wanted, const char *reason)
-{
-	if (wanted == NULL || strstr(reason, wanted) != NULL)
-		return true;
-	return strchr(wanted, '*') != NULL && strcmp(relmq__pattern_of(reason).text, wanted) == 0;
 }
 
 /* The consumer writes the key that key_from finds into a header. A message that the broker has parked lacks it. */
@@ -143,6 +147,8 @@ bool relmq__selector_takes(relmq__selector *s, const relmq__parked *m)
 		return false;
 	if (m->attempts < s->attempts || !fits_name(s->type, m->type, m->type_len))
 		return false;
+	if (s->group != 0 && relmq__pattern_of(m->reason).group != s->group)
+		return false;
 
 	const bool lacks[RELMQ__LACKS] = {
 		[RELMQ__LACKS_TIME] = (s->older_ms > 0 || s->newer_ms > 0) && m->age_s < 0,
@@ -153,7 +159,7 @@ bool relmq__selector_takes(relmq__selector *s, const relmq__parked *m)
 		return false;
 	if (!lacks[RELMQ__LACKS_KEY] && !fits_name(s->key, m->key, m->key_len))
 		return false;
-	if (!lacks[RELMQ__LACKS_REASON] && !fits_reason(s->reason, m->reason))
+	if (!lacks[RELMQ__LACKS_REASON] && s->reason != NULL && strstr(m->reason, s->reason) == NULL)
 		return false;
 
 	for (relmq__lack lack = RELMQ__LACKS_TIME; lack < RELMQ__LACKS; lack++) {
@@ -161,6 +167,13 @@ bool relmq__selector_takes(relmq__selector *s, const relmq__parked *m)
 			s->unjudged[lack]++;
 			return false;
 		}
+	}
+
+	if (s->group != 0 && s->action != NULL) {
+		char *what = s->action->what;
+		(void) relmq__fit_text(
+		    what, sizeof(s->action->what), "%s # %s", what, relmq__pattern_of(m->reason).text);
+		s->action = NULL;
 	}
 
 	s->taken++;
@@ -217,6 +230,32 @@ static relmq_code check_broker(relmq__selector *s, relmq__error *differs, relmq_
 
 	*differs = *err;
 	return settings->broker == RELMQ__BROKER_NONE || s->use == RELMQ__TO_SEND ? code : RELMQ_OK;
+}
+
+/* No walk reads the rows of a queue that the configuration does not name. */
+static relmq_code count_unconfigured(relmq__selector *s, relmq__error *err)
+{
+	const relmq__dlx_settings *dlx = &s->rows.settings->dlx;
+	[[gnu::cleanup(relmq__buf_free)]] relmq__buf sql = {};
+	if (s->queue != NULL || !s->from_table || s->no_database)
+		return RELMQ_OK;
+
+	relmq__buf_adds(&sql, "SELECT COUNT(*) FROM message_parked FORCE INDEX (replay) WHERE replayed_at IS NULL");
+	for (size_t i = 0; i < dlx->queue_count; i++)
+		relmq__sql_addf(&sql, " AND queue <> %s:bytes", dlx->queues[i].queue);
+	if (s->key != NULL)
+		relmq__sql_addf(&sql, " AND business_key = %s:bytes", s->key);
+	if (s->type != NULL)
+		relmq__sql_addf(&sql, " AND type = %s:bytes", s->type);
+	for (int i = 0; i < s->id_count; i++)
+		relmq__sql_addf(&sql, "%s%s:bytes%s", i == 0 ? " AND COALESCE(msg_id, '') IN (" : ",", s->ids[i],
+		    i + 1 == s->id_count ? ")" : "");
+	if (sql.failed)
+		return relmq__fail_nomem(err);
+
+	/* If the table is missing, the walk says what to do. */
+	relmq_code code = relmq__db_number(&s->rows.db, 0, &s->unconfigured, err, "%s", sql.data);
+	return code == RELMQ_OK || err->native == ER_NO_SUCH_TABLE ? RELMQ_OK : database_failed(s, err);
 }
 
 static relmq_code walk_rows(relmq__selector *s, relmq__walk *w, relmq__error *err)
@@ -301,6 +340,8 @@ relmq_code relmq__selector_walk(relmq__selector *s, relmq__walk *w, relmq__error
 	if (!s->from_table)
 		relmq__parked_rows_close(&s->rows);
 	if (code == RELMQ_OK)
+		code = count_unconfigured(s, &now);
+	if (code == RELMQ_OK)
 		code = walk_all(s, w, &now);
 	relmq__parked_rows_close(&s->rows);
 
@@ -350,6 +391,11 @@ static void tell_unjudged(const relmq__selector *s)
 			(void) relmq__program_fail(
 			    "warning: %llu message(s) are left out, because %s; list them without that filter",
 			    (unsigned long long) s->unjudged[lack], why[lack]);
+
+	if (s->unconfigured > 0)
+		(void) relmq__program_fail(
+		    "warning: %lld row(s) of message_parked are left out, because their queue is not configured",
+		    (long long) s->unconfigured);
 }
 
 /* An id counts as missing only if the walk has seen all messages. */

@@ -7,11 +7,12 @@
 #define RELMQ_DLX_COMMANDS_SELECT_H
 
 #include "dlx/table/parked_rows.h"
+#include "program/action.h"
 #include "program/args.h"
 #include "program/progress.h"
 #include "settings/settings.h"
 
-enum { RELMQ__SELECT_IDS_MAX = 1000, RELMQ__SELECT_WHY_SIZE = 800 };
+enum { RELMQ__SELECT_IDS_MAX = 1000, RELMQ__SELECT_WHY_SIZE = 800, RELMQ__GROUP_DIGITS = 16 /* in hex */ };
 
 typedef enum relmq__selector_use {
 	RELMQ__FOR_PEOPLE,
@@ -30,7 +31,8 @@ typedef enum relmq__lack { /* what a filter may miss in a message */
 typedef struct relmq__selector {
 	const char *queue;          /* a work queue; NULL: all of dlx.queues */
 	const char *key, *type;     /* must match exactly; NULL: any */
-	const char *reason;         /* a part of the reason, or its whole pattern; NULL: any */
+	const char *reason;         /* a part of the reason; NULL: any */
+	uint64_t group;             /* see records/message/pattern.h; 0: any */
 	int64_t older_ms, newer_ms; /* bounds for a message's age; 0: any */
 	int64_t attempts;           /* the least number of attempts */
 	uint64_t limit;             /* the most messages to select; 0: no limit */
@@ -39,7 +41,9 @@ typedef struct relmq__selector {
 	int id_count;                      /* 0: messages with any id */
 	uint64_t taken;
 	uint64_t unjudged[RELMQ__LACKS]; /* messages that match, as far as the filters can tell */
+	int64_t unconfigured;            /* rows that may match, but whose queue is not configured */
 	relmq__parked_rows rows;         /* the command sets `changes` for a walk that replays or drops */
+	relmq__command_action *action;   /* its `what` gets the pattern of `group` at the first match; or NULL */
 	relmq__selector_use use;
 	bool from_queue, from_table;
 	bool no_database;      /* it has failed, and the command can do without it */

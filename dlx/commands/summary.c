@@ -8,6 +8,7 @@
 #include "base/array.h"
 #include "base/failpoint.h"
 #include "base/hash.h"
+#include "dlx/commands/select.h"
 #include "program/table.h"
 #include "records/message/pattern.h"
 #include "json/write.h"
@@ -119,14 +120,27 @@ static int compare_counts(const void *a, const void *b)
 	return strcmp(x->text, y->text);
 }
 
+typedef struct group_id { /* as --group takes it */
+	char text[RELMQ__GROUP_DIGITS + 1];
+} group_id;
+
+static group_id id_of(const relmq__group *g)
+{
+	group_id id;
+	(void) snprintf(id.text, sizeof(id.text), "%0*llx", RELMQ__GROUP_DIGITS, (unsigned long long) g->hash);
+	return id;
+}
+
 static bool print_json(const relmq__summary *s, const relmq__group *g, FILE *out)
 {
 	relmq__buf line = { 0 };
 
 	relmq__json_object(&line, NULL);
 	relmq__json_idn(&line, traits[s->by].name, g->text, g->len);
-	if (s->by == REASON)
+	if (s->by == REASON) {
 		relmq__json_id(&line, "pattern", relmq__pattern_of(g->text).text);
+		relmq__json_id(&line, "group", id_of(g).text);
+	}
 	relmq__json_uint(&line, "count", g->count);
 	relmq__json_count(&line, "oldest_s", g->oldest_s);
 	relmq__json_count(&line, "newest_s", g->newest_s);
@@ -139,6 +153,7 @@ static void print_row(relmq__table *t, const relmq__group *g)
 	relmq__table_number(t, (int64_t) g->count);
 	relmq__table_age(t, g->oldest_s);
 	relmq__table_age(t, g->newest_s);
+	relmq__table_text(t, id_of(g).text);
 	if (g->varies)
 		relmq__table_text(t, relmq__pattern_of(g->text).text);
 	else
@@ -148,7 +163,8 @@ static void print_row(relmq__table *t, const relmq__group *g)
 bool relmq__summary_print(relmq__summary *s, FILE *out, bool json)
 {
 	const relmq__table_column columns[] = { { "COUNT", 8, .right = true }, { "OLDEST", 6, .whole = true },
-		{ "NEWEST", 6, .whole = true }, { traits[s->by].title, .whole = true }, { 0 } };
+		{ "NEWEST", 6, .whole = true }, { "GROUP", RELMQ__GROUP_DIGITS, .hidden = s->by != REASON },
+		{ traits[s->by].title, .whole = true }, { 0 } };
 	relmq__table t = { out, .columns = columns };
 	bool ok = true;
 	if (s->count > 0)

@@ -78,14 +78,16 @@ static void read_origin(const relmq__msg *msg, const amqp_array_t *deaths, relmq
 	}
 }
 
-/* The age is never negative, even when this machine's clock is behind the database's. */
+/* A time slightly ahead comes from a clock that differs, and gives 0. One far ahead, such as a timestamp in
+ * milliseconds, tells nothing. */
 static int64_t age_of(const relmq__msg *msg)
 {
+	enum { AHEAD_MAX_S = 3600 };
 	int64_t now_s = (int64_t) time(NULL);
 	int64_t created_s = relmq__msg_header_int(msg, "x-relmq-created-us", -1'000'000) / 1'000'000;
 	if (created_s < 0 && (msg->props._flags & AMQP_BASIC_TIMESTAMP_FLAG) != 0)
 		created_s = (int64_t) msg->props.timestamp;
-	if (created_s < 0)
+	if (created_s < 0 || created_s > now_s + AHEAD_MAX_S)
 		return -1;
 	return now_s > created_s ? now_s - created_s : 0;
 }

@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "mq/topology.h"
+#include "records/message/pattern.h"
 #include "support/consumer/testdlx.h"
 #include "support/outbox/testoutbox.h"
 
@@ -207,12 +208,17 @@ Test(dlx_list, how_many_of_each, QUICK)
 	}
 	put(&e, parked(&e), notes, COUNT);
 	COMMAND(0, "list", (char *) "--by", (char *) "reason");
-	cr_expect_str_eq(output,
-	    "   COUNT  OLDEST  NEWEST  REASON\n"
-	    "       3  ?       ?       no order *\n"
-	    "       1  ?       ?       HTTP 404\n"
-	    "       1  ?       ?       HTTP 503\n"
-	    "5 parked message(s)\n");
+	char groups[400];
+	(void) snprintf(groups, sizeof(groups),
+	    "   COUNT  OLDEST  NEWEST  GROUP             REASON\n"
+	    "       3  ?       ?       %016llx  no order *\n"
+	    "       1  ?       ?       %016llx  HTTP 404\n"
+	    "       1  ?       ?       %016llx  HTTP 503\n"
+	    "5 parked message(s); --group GROUP selects one line\n",
+	    (unsigned long long) relmq__pattern_of(reasons[0]).group,
+	    (unsigned long long) relmq__pattern_of(reasons[3]).group,
+	    (unsigned long long) relmq__pattern_of(reasons[1]).group);
+	cr_expect_str_eq(output, groups);
 	COMMAND(0, "list", (char *) "--by=key", (char *) "--json", (char *) "--reason=order");
 	cr_expect_str_eq(output,
 	    "{\"key\":\"bob\",\"count\":2,\"oldest_s\":null,\"newest_s\":null}\n"

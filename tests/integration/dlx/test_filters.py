@@ -52,10 +52,39 @@ class Filters(Rows, Parking):
         first = self.listed("--by", "reason")[0][0]
         self.assertEqual((first["reason"], first["pattern"]), ("order 4700 has no customer", "order * has no customer"))
 
-        self.dlx("replay", "--reason", first["pattern"], "--type", "", "--yes")
+        self.dlx("replay", "--group", first["group"], "--type", "", "--yes")
         self.assertEqual(self.waiting(), ["other"])
         self.assertEqual(self.sql("SELECT what FROM message_action WHERE action_id IS NULL"),
-                         "relmq parked replay --reason 'order * has no customer' --type '' --yes")
+                         f"relmq parked replay --group {first['group']} --type '' --yes # order * has no customer")
+
+    def test_a_group_selects_no_other_group(self):
+        reasons = ["HTTP 422", "HTTP 422: closed", "unknown field address1", "unknown field address10", "a\nb", ""]
+        for n, reason in enumerate(reasons):
+            self.publish(f"m{n}", {"x-relmq-reason": reason})
+        groups = {each["reason"]: each["group"] for each in self.listed("--by", "reason")[0]}
+
+        self.assertEqual([self.ids("--group", groups[reason]) for reason in reasons], [[f"m{n}"] for n in range(6)])
+        self.assertEqual(self.ids("--reason", "HTTP 422"), ["m0", "m1"])
+        for wrong in "", "0" * 16, "HTTP 422", groups["a\nb"][:8]:
+            self.assertIn("column GROUP", self.dlx("drop", "--group", wrong, "--yes", "6", status=2))
+
+        self.dlx("drop", "--group", groups["HTTP 422"], "--yes", "1")
+        self.assertRegex(self.sql("SELECT what FROM message_action WHERE action_id IS NULL"), "--yes 1 # HTTP 422$")
+
+    def test_rows_of_a_queue_that_is_not_configured_are_counted(self):
+        self.put("a", "b", queue="gone")
+        self.sql("UPDATE message_parked SET business_key = 'k' WHERE msg_id = 'a'")
+        self.assertIn("2 row(s) of message_parked are left out, because their queue is not", self.listed()[1])
+        self.assertIn("1 row(s)", self.listed("--key", "k")[1])
+        self.assertIn("1 row(s)", self.dlx("show", "b", status=1))
+        self.assertEqual([self.listed(*words)[1] for words in (("--key", "other"), ("--queue", "orders"))], ["", ""])
+
+    def test_a_time_far_ahead_is_not_known(self):
+        self.publish("in-ms", {}, timestamp=(int(time.time()) - 7200) * 1000)
+        self.publish("ahead", {}, timestamp=int(time.time()) + 300)
+        found, warnings = self.listed("--newer", "1h")
+        self.assertEqual([each["id"] for each in found], ["ahead"])
+        self.assertIn("1 message(s) are left out, because they have no timestamp", warnings)
 
     def test_a_filter_that_would_select_something_else_is_refused(self):
         self.put("row")
