@@ -15,8 +15,8 @@ typedef struct relmq__decided {
 	uint64_t doubts; /* messages that this session has skipped only because they equal an acked one */
 } relmq__decided;
 
-/** A hash of id, key, type, reason and body. Other headers do not count, because a broker rewrites some at each
- *  delivery. */
+/** A hash of the reason, and of what the sender has set: id, key, body, properties and headers. What a broker or relmq
+ *  may rewrite while the message is parked does not count, nor does the order of the headers. */
 uint64_t relmq__decided_hash(const relmq__msg *msg, const relmq__parked *what);
 
 /** False: out of memory. Free `k` in any case. */
