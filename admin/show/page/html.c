@@ -45,9 +45,14 @@ static bool is_right_to_left(uint32_t c)
 	    (c >= 0xfe70 && c <= 0xfefe) || (c >= 0x10800 && c <= 0x10fff) || (c >= 0x1e800 && c <= 0x1efff);
 }
 
-/* What may stand inside one phrase. Quotes, commas, colons and the like may part two values, so they end it. */
-static bool joins_words(uint32_t c)
+/* What may stand inside one phrase, before the byte `next`. Quotes, colons, brackets and a comma without a space, as in
+ * CSV, may part two values, so they end it. */
+static bool joins_words(uint32_t c, char next)
 {
+	if (c == ',')
+		return next == ' ';
+	if (c == '.' || c == '/' || c == '!' || c == '?')
+		return true;
 	return (c >= '0' && c <= '9') || c == ' ' || c == '-' || c == '_' || c == 0xa0 || c == 0x200c || c == 0x200d;
 }
 
@@ -58,9 +63,13 @@ static size_t phrase_length(const char *text, size_t len)
 	for (size_t at = 0, width; at < len; at += width) {
 		width = relmq__utf8_width(text + at, len - at);
 		const uint32_t c = point_at(text + at, width);
-		if (is_right_to_left(c))
+		const char next = at + width < len ? text[at + width] : '\0';
+
+		/* A full stop may be that of relmq's sentence around the phrase, unless a quote follows. */
+		const bool ends_sentence = end > 0 && end == at && (c == '!' || c == '?' || (c == '.' && next == '"'));
+		if (is_right_to_left(c) || ends_sentence)
 			end = at + width;
-		else if (end == 0 || !joins_words(c))
+		else if (end == 0 || !joins_words(c, next))
 			break;
 	}
 	return end;

@@ -2,6 +2,7 @@
  * why. A page either asks what to do, or confirms what it shows. It never does both, or a confirmation would ignore
  * what was typed beside it. */
 #include <stdio.h>
+#include <string.h>
 
 #include "admin/show/page/acting.h"
 #include "admin/show/page/body.h"
@@ -103,7 +104,14 @@ static void write_editor(relmq__buf *out, const relmq__page_draft *d)
 	    "<label for='text'>Body of %s</label><textarea id='text' name='text' rows='18' spellcheck='false'"
 	    " autocapitalize='none' autocorrect='off'>\n",
 	    d->message->entry.id);
-	relmq__html_lines(out, d->typed->data, d->typed->len);
+
+	/* The browser sends this text back, so a character that is not printable must stay itself, and not become \xNN. */
+	for (const char *at = d->typed->data; at != NULL && at < d->typed->data + d->typed->len; at++) {
+		if (*at != '\0' && strchr("<>&\"'", *at) != NULL)
+			relmq__buf_addf(out, "&#%d;", *at);
+		else
+			relmq__buf_add(out, at, 1);
+	}
 	RELMQ__HTML(out, "</textarea>");
 
 	if (d->error != NULL || d->action->forced)

@@ -28,6 +28,17 @@ typedef struct draft {
 	char token[64];
 } draft;
 
+/* A browser replaces a NUL, and bytes that are no UTF-8, when the editor shows them again. */
+static bool survives_editor(const relmq__buf *text)
+{
+	for (size_t at = 0, width; at < text->len; at += width) {
+		width = relmq__utf8_width(text->data + at, text->len - at);
+		if (width == 0 || text->data[at] == '\0')
+			return false;
+	}
+	return true;
+}
+
 /* Loads the message to be edited. The action has no body until the person has submitted the editor's text. A plan that
  * has a body already comes from "Edit further", and that body goes back into the editor. */
 static relmq_code read_edit(relmq__web_routes *routes, relmq__db *db, draft *d, relmq__error *err)
@@ -55,7 +66,13 @@ static relmq_code read_edit(relmq__web_routes *routes, relmq__db *db, draft *d, 
 		a->body = d->body.len > 0 ? d->body.data : "";
 		a->body_len = d->body.len;
 	}
-	return d->typed.failed || d->body.failed ? relmq__fail_nomem(err) : RELMQ_OK;
+
+	if (d->typed.failed || d->body.failed)
+		return relmq__fail_nomem(err);
+	if (!survives_editor(&d->typed))
+		return relmq__fail(
+		    err, RELMQ_EINVAL, 0, "the text has a NUL, or bytes that are no UTF-8: go back, and take them out");
+	return RELMQ_OK;
 }
 
 static relmq_code make_preview(relmq__web_routes *routes, relmq__db *db, draft *d, relmq__error *err)

@@ -19,6 +19,23 @@ Test(page_parts, arguments_stay_text)
 	relmq__buf_free(&out);
 }
 
+Test(page_parts, a_sentence_from_right_to_left_is_one_phrase_and_two_values_are_two)
+{
+	static const char *const cases[][2] = {
+		{ "רחוב הרצל 5/12 חיפה", "<bdi>רחוב הרצל 5/12 חיפה</bdi>" },
+		{ "לא, לשלוח היום. לבטל!", "<bdi>לא, לשלוח היום. לבטל!</bdi>" },
+		{ "\"לא.\", \"כן\"", "&#34;<bdi>לא.</bdi>&#34;, &#34;<bdi>כן</bdi>&#34;" },
+		{ "אבי,50,5,חיפה", "<bdi>אבי</bdi>,50,5,<bdi>חיפה</bdi>" },
+		{ "of אבי, key גד.", "of <bdi>אבי</bdi>, key <bdi>גד</bdi>." },
+	};
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		relmq__buf out = { 0 };
+		RELMQ__HTML(&out, "%s", cases[i][0]);
+		cr_assert_str_eq(out.data, cases[i][1]);
+		relmq__buf_free(&out);
+	}
+}
+
 Test(page_parts, labels)
 {
 	static const struct {
