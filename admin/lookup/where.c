@@ -24,7 +24,7 @@
 
 enum { PAGE_IDS = 1000 };
 /* The columns of each SELECT. */
-enum { QUESTION, TABLE, STATE, SINCE, AT, FAILED, HANDLED, REDIRECTED, ATTEMPTED, PARKED_AT, DUPLICATE, COLUMNS };
+enum { QUESTION, TABLE, STATE, SINCE, AT, FAILED, HANDLED, REDIRECTED, ATTEMPTED, PARKED_AT, DUPLICATE, HASH, COLUMNS };
 
 typedef enum table { INBOX, DEFERRED, PARKED, FAILURE, ACTION, OUTBOX } table;
 typedef enum rank {
@@ -111,13 +111,13 @@ static void begin_select(relmq__buf *sql, table t)
 }
 
 typedef struct times { /* the SQL of the columns after STATE; NULL: 0 */
-	const char *since, *at, *failed, *handled, *redirected, *attempted, *parked, *is_duplicate;
+	const char *since, *at, *failed, *handled, *redirected, *attempted, *parked, *is_duplicate, *payload_hash;
 } times;
 
 static void end_select(relmq__buf *sql, times t, const char *from)
 {
 	const char *columns[] = { t.since, t.at, t.failed, t.handled, t.redirected, t.attempted, t.parked,
-		t.is_duplicate };
+		t.is_duplicate, t.payload_hash };
 	for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++)
 		relmq__buf_addf(sql, ", %s", columns[i] != NULL ? columns[i] : "0");
 	relmq__buf_addf(sql, " %s", from);
@@ -129,6 +129,7 @@ static void add_inbox(relmq__buf *sql, bool has_duplicates)
 		.at = RELMQ__TIMESTAMP_US("processed_at"),
 		.handled = RELMQ__TIMESTAMP_US("COALESCE(lease_until, processed_at)"),
 		.is_duplicate = has_duplicates ? "duplicate_of IS NOT NULL" : NULL,
+		.payload_hash = has_duplicates ? "payload_hash >> 1" : NULL, /* the older of the two columns */
 	};
 	begin_select(sql, INBOX);
 	relmq__state_in_inbox(sql);
@@ -265,6 +266,7 @@ static void take_row(relmq__where *all, MYSQL_ROW row)
 	w->state = state;
 	w->at_us = n[AT];
 	w->is_duplicate = state == RELMQ__IS_DONE && n[DUPLICATE] != 0;
+	w->payload_hash = n[HASH];
 }
 
 relmq_code relmq__where_find(const relmq__finder *f, relmq__where *all, size_t count, bool in_outbox, relmq__error *err)

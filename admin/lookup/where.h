@@ -20,10 +20,11 @@ typedef struct relmq__where {
 	int64_t failed_us, handled_us; /* in any state: the last failure; the last time that a handler had the id */
 	int64_t attempted_us;          /* like failed_us, but only a failure that a consumer has recorded */
 	int64_t parked_us;             /* in any state: the last time that it is known to have been parked */
-	bool is_duplicate;             /* of a done message: once_per has dropped it */
-	bool is_redirected;            /* since its last failure, a replay has had another destination than the queue */
-	int64_t rank, since_us;        /* private: of the row that gave `state` */
-	int64_t redirected_us;         /* private */
+	int64_t payload_hash;   /* of a done message: that of the payload that has run, without its last bit; or 0 */
+	bool is_duplicate;      /* of a done message: once_per has dropped it */
+	bool is_redirected;     /* since its last failure, a replay has had another destination than the queue */
+	int64_t rank, since_us; /* private: of the row that gave `state` */
+	int64_t redirected_us;  /* private */
 } relmq__where;
 
 /** Whether a drop or a replay concerns the message that was written at `written_us`. If not, the id was used anew. */

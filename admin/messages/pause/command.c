@@ -110,6 +110,13 @@ static int tell_end(const job *j, const relmq__pause_progress *p, int64_t subscr
 		        p->going, (long long) r->pid, r->host, r->longest_ms > 0 ? ", which has message " : "",
 		        r->longest_id)
 		        .text);
+	if (p->awaits_silent)
+		return relmq__program_fail("%s",
+		    relmq__sentence_of(
+		        "queue pause: process %lld on %s no longer reports, so it is not known whether its"
+		        " handler runs; the pause holds: run this command again to wait longer",
+		        (long long) p->silent->pid, p->silent->host)
+		        .text);
 	if (subscribers > 0)
 		return relmq__program_fail("queue pause: %s still has a consumer that writes no report; another program"
 		                           " cannot be paused: stop it",
@@ -120,8 +127,15 @@ static int tell_end(const job *j, const relmq__pause_progress *p, int64_t subscr
 		    "warning: only the broker knows of consumers that write no report: %s", j->err.text);
 
 	relmq__cell_put(stdout, "queue ", j->queue, " is paused by hand: ");
-	if (p->stopped > 0)
-		(void) printf("%zu consumer(s) have stopped, and no handler of the queue runs\n", p->stopped);
+	if (p->silent != NULL) {
+		(void) printf("%zu consumer(s) have stopped; process %lld", p->stopped, (long long) p->silent->pid);
+		relmq__cell_put(stdout, " on ", p->silent->host,
+		    " no longer reports, so it is not known whether its handler runs\n");
+	} else if (subscribers < 0)
+		(void) printf(
+		    "%zu consumer(s) have stopped; it is not known whether another client reads it\n", p->stopped);
+	else if (p->stopped > 0)
+		(void) printf("%zu consumer(s) have stopped\n", p->stopped);
 	else
 		(void) printf("no consumer runs; one that starts will leave the queue alone\n");
 	return RELMQ__EXIT_OK;

@@ -8,7 +8,8 @@
 #include "base/nearest.h"
 #include "records/queues/queue_write.h"
 
-enum { STARTING_MS = 1000 }; /* a starting consumer may take this long from reading the row to its first report */
+enum { STARTING_MS = 1000 };    /* a starting consumer may take this long from reading the row to its first report */
+enum { UNREPORTED_MS = 15000 }; /* a call is assumed to have begun at most this long after the last report */
 
 static relmq_code fail_unknown(const relmq__queue_rows *rows, const char *queue, relmq__error *err)
 {
@@ -56,6 +57,18 @@ relmq_code relmq__pause_switch(relmq__record *r, relmq__error *err)
 	return code;
 }
 
+/* A process without a live report may have died. It may also have lost the database, or be suspended, while its call of
+ * an external handler goes on. */
+static void note_silent(relmq__pause_progress *p, const relmq__process_report *process, const relmq__hand_pause *pause)
+{
+	const int64_t silent_ms = pause->since_us / 1000 + pause->lasted_ms - process->reported_at_ms;
+	const bool is_awaited = silent_ms >= 0 && silent_ms < process->report.timeout_ms + UNREPORTED_MS;
+
+	if (is_awaited || p->silent == NULL)
+		p->silent = &process->report;
+	p->awaits_silent = p->awaits_silent || is_awaited;
+}
+
 /* A report names the pause for which its process has stopped, so a stop for an earlier pause does not count. */
 relmq__pause_progress relmq__pause_progress_of(
     const relmq__reports *all, const relmq__queue_row *row, int64_t subscribers)
@@ -66,8 +79,13 @@ relmq__pause_progress relmq__pause_progress_of(
 		bool has_just_started = r->wants.prefetch == 0;
 		bool is_elsewhere = !has_just_started && !r->wants.without_broker && row->vhost[0] != '\0' &&
 		    strcmp(r->wants.vhost, row->vhost) != 0;
-		if (!all->processes[i].live || strcmp(all->processes[i].queue, row->queue) != 0 || is_elsewhere)
+		if (strcmp(all->processes[i].queue, row->queue) != 0 || is_elsewhere)
 			continue;
+		if (!all->processes[i].live) {
+			if (r->wants.stopped_for_us != row->pause.since_us)
+				note_silent(&p, &all->processes[i], &row->pause);
+			continue;
+		}
 
 		p.subscribed += r->subscribed;
 		p.resting += r->wants.stopped_for_us != 0;
@@ -81,6 +99,6 @@ relmq__pause_progress relmq__pause_progress_of(
 	}
 
 	bool is_new = row->pause.lasted_ms < RELMQ_FAIL_NUMBER("pause.starting_ms", STARTING_MS);
-	p.has_stopped = row->pause.since_us != 0 && p.going == 0 && subscribers <= 0 && !is_new;
+	p.has_stopped = row->pause.since_us != 0 && p.going == 0 && !p.awaits_silent && subscribers <= 0 && !is_new;
 	return p;
 }

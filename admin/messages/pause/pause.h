@@ -19,11 +19,13 @@ typedef struct relmq__pause_progress { /* how far a queue's consumers obey its p
 	size_t subscribed;             /* processes that are subscribed, in whichever state */
 	size_t resting;                /* processes that have stopped for any pause, also for an earlier one */
 	const relmq__report *first;    /* the process that started first among those `going` */
-	bool has_stopped;              /* the queue is paused, and nothing of it runs or can start */
+	const relmq__report *silent;   /* a process whose report has expired before it stopped; its handler may run */
+	bool awaits_silent;            /* a call of that process may still be within its time limit */
+	bool has_stopped;              /* the queue is paused, and there is nothing left to wait for */
 } relmq__pause_progress;
 
 /** The one answer to whether a pause has taken hold. `subscribers` is the broker's count of the queue's consumers, with
- *  those that write no report; below 0: not known. */
+ *  those that write no report; below 0: not known, which the caller must tell its reader. */
 relmq__pause_progress relmq__pause_progress_of(
     const relmq__reports *all, const relmq__queue_row *row, int64_t subscribers);
 

@@ -36,8 +36,9 @@ void relmq__page_what_is_left(relmq__buf *out, const relmq__seen_action *a)
 typedef struct verdict {
 	const char *word, *tone;
 	bool goes_on;
-	const char *sentence;       /* or NULL */
-	const relmq__report *first; /* a consumer that has not stopped; or NULL */
+	const char *sentence;        /* or NULL */
+	const relmq__report *first;  /* a consumer that has not stopped; or NULL */
+	const relmq__report *silent; /* a consumer that no longer reports; or NULL */
 } verdict;
 
 static const verdict states[] = {
@@ -47,16 +48,35 @@ static const verdict states[] = {
 	[RELMQ__ACTION_CUT_SHORT] = { "cut short", .tone = "warn" },
 };
 
-static verdict verdict_of_pause(const relmq__seen_action *a, const relmq__queue_row *row, relmq__pause_progress p)
+/* Only the broker knows of a client that is subscribed and writes no report. */
+static bool knows_subscribers(const relmq__snapshot *s, const relmq__queue_row *row)
+{
+	for (const relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++)
+		if (q->row == row && (q->work.consumers >= 0 || q->work.state == RELMQ__QUEUE_MISSING))
+			return true;
+	return relmq__without_broker(s);
+}
+
+static verdict verdict_of_pause(
+    const relmq__seen_action *a, const relmq__snapshot *s, const relmq__queue_row *row, relmq__pause_progress p)
 {
 	const char *why = "A consumer is still subscribed, or has just started. Only relmq's consumers can be paused.";
 	if (row->pause.since_us == 0 || row->pause.since_us > a->ended_us)
 		return (verdict){ "ended", "", .sentence = "The queue has been resumed since." };
+	if (p.has_stopped && !knows_subscribers(s, row))
+		return (verdict){ "not known", "warn", .goes_on = true,
+			.sentence = "The broker has not said whether another client reads the queue." };
+	if (p.has_stopped && p.silent != NULL)
+		return (verdict){ "paused", "warn", .sentence = "No consumer that reports is at work.",
+			.silent = p.silent };
 	if (p.has_stopped)
-		return (verdict){ "paused", "good", .sentence = "No handler of the queue runs." };
+		return (verdict){ "paused", "good", .sentence = "All known consumers have stopped." };
 
+	if (p.going == 0 && p.awaits_silent)
+		return (verdict){ "pausing", "warn", .goes_on = true,
+			.sentence = "The pause waits until a handler's time limit has passed.", .silent = p.silent };
 	if (p.going > 0)
-		why = "Not all consumers have stopped. One that has died counts until its report expires.";
+		why = "Not all consumers have stopped.";
 	return (verdict){ "pausing", "warn", .goes_on = true, .sentence = why, .first = p.first };
 }
 
@@ -85,7 +105,7 @@ static verdict verdict_of_switch(const relmq__seen_action *a, const relmq__snaps
 		return (verdict){ "ended", "", .sentence = "The queue has been removed since." };
 
 	const relmq__pause_progress p = relmq__pause_of_snapshot(s, row);
-	return pauses ? verdict_of_pause(a, row, p) : verdict_of_resume(a, row, p);
+	return pauses ? verdict_of_pause(a, s, row, p) : verdict_of_resume(a, row, p);
 }
 
 static int64_t count_unknown(const relmq__seen_action *a)
@@ -146,7 +166,9 @@ static void write_results(relmq__buf *out, const relmq__seen_action *a)
 		[RELMQ__OUTCOME_RETRYING] = "failed and still being retried",
 	};
 	const int64_t *of = a->since.of, unknown = count_unknown(a);
-	if (a->state != RELMQ__ACTION_DONE || !relmq__action_sends(a->kind))
+	if (a->state == RELMQ__ACTION_RUNNING || !relmq__action_sends(a->kind))
+		return;
+	if (a->state != RELMQ__ACTION_DONE && a->done == 0)
 		return;
 
 	RELMQ__HTML(out, "<p id='results'>Since then: %s %s, %s %s again",
@@ -173,6 +195,9 @@ static void write_consumers(relmq__buf *out, verdict v)
 	if (v.first != NULL)
 		RELMQ__HTML(out, " The pause waits for process %d on %s%s%s.", (int) v.first->pid, v.first->host,
 		    v.first->longest_ms > 0 ? ", which has message " : "", v.first->longest_id);
+	if (v.silent != NULL)
+		RELMQ__HTML(out, " Process %d on %s no longer reports, so it is not known whether its handler runs.",
+		    (int) v.silent->pid, v.silent->host);
 	RELMQ__HTML(out, "</p>");
 }
 

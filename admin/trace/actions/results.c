@@ -8,6 +8,7 @@
 #include "admin/trace/actions/actions.h"
 #include "base/clock.h"
 #include "base/failpoint.h"
+#include "base/utf8.h"
 #include "db/list.h"
 #include "db/times.h"
 
@@ -19,8 +20,10 @@ typedef struct touch { /* a message of the action that has no stored outcome */
 	uint64_t row;
 	int64_t
 	    earlier_us; /* the start of the last action before this one that has the id, and no outcome for it; or 0 */
-	int64_t later_us; /* the start of the next action that has the id; or 0 */
-	bool is_second;   /* the action has sent another copy with this id before */
+	int64_t later_us;    /* the start of the next action that has the id; or 0 */
+	bool is_second;      /* the action has sent another copy with this id before */
+	bool has_conflict;   /* since the action began, a copy with this id was parked for having another payload */
+	int64_t edited_hash; /* of an edit: its new body's, in the form of relmq__where.payload_hash; or 0 */
 	relmq__saga_state saga;
 } touch;
 
@@ -58,6 +61,12 @@ static relmq__action_outcome outcome_of_finished(const touch *t, const relmq__wh
 {
 	if (w->state != RELMQ__IS_DONE)
 		return RELMQ__OUTCOME_LEFT;
+
+	/* Two payloads have had the id, and the one that has run may be the sender's. An edited copy that still waits
+	 * is no conflict yet, so the hashes are compared too. */
+	const bool has_other_payload = t->edited_hash != 0 && w->payload_hash != 0 && t->edited_hash != w->payload_hash;
+	if (t->has_conflict || has_other_payload)
+		return RELMQ__OUTCOME_UNKNOWN;
 	if (t->is_second)
 		return RELMQ__OUTCOME_DONE_BEFORE;
 
@@ -80,6 +89,9 @@ static relmq__action_outcome outcome_of_message(const relmq__seen_action *a, con
 	const bool was_taken_over = t->later_us != 0 && t->later_us < finished_us;
 	const bool is_one_attempt = a->kind == RELMQ__ACT_RETRY_NOW;
 
+	/* A failure is recorded for the id, so it proves only that one of the action's copies has failed. */
+	if (t->is_second && (has_failed || was_parked))
+		return RELMQ__OUTCOME_UNKNOWN;
 	if (has_failed && (was_parked || was_taken_over || is_one_attempt))
 		return RELMQ__OUTCOME_FAILED;
 	if (was_taken_over) /* without a sign of this copy, the later action may have had another copy of the id */
@@ -100,7 +112,7 @@ static relmq__action_outcome outcome_of(const relmq__seen_action *a, const touch
 
 /* --- reading ---------------------------------------------------------------------------------- */
 
-enum { ROW, OUTCOME, SUBJECT, ID, EARLIER, LATER, IS_SECOND, SAGA_STATE };
+enum { ROW, OUTCOME, SUBJECT, ID, EARLIER, LATER, IS_SECOND, EDITED_HASH, SAGA_STATE };
 
 /* The other rows `o` that have the id of the row `t`, with their actions `a`. */
 #define FROM_OTHERS                                                                                        \
@@ -133,6 +145,9 @@ static relmq_code select_page(
 	    rivals_of(a->kind));
 	relmq__buf_adds(&sql, IF_OPEN("SELECT 1" FROM_OTHERS " AND a.id = t.action_id AND o.id < t.id LIMIT 1") ", ");
 	relmq__buf_adds(&sql,
+	    a->kind == RELMQ__ACT_EDIT ? "CAST(CONV(LEFT(SHA2(t.new_body, 256), 16), 16, 10) AS UNSIGNED) >> 1, "
+	                               : "NULL, ");
+	relmq__buf_adds(&sql,
 	    a->kind >= RELMQ__ACT_SAGA_RETRY
 	        ? "(SELECT state FROM message_saga s WHERE s.id = t.msg_id AND s.name = t.subject)"
 	        : "NULL");
@@ -164,9 +179,63 @@ static void take_rows(relmq__seen_action *a, MYSQL_RES *rows, page *p)
 			.earlier_us = relmq__field_number(row[EARLIER]),
 			.later_us = relmq__field_number(row[LATER]),
 			.is_second = row[IS_SECOND] != NULL,
+			.edited_hash = relmq__field_number(row[EDITED_HASH]),
 			.saga = (relmq__saga_state) relmq__field_number(row[SAGA_STATE]) };
 		p->places[p->count++] = (relmq__where){ .id = row[ID], .id_len = id_len, .queue = row[SUBJECT] };
 	}
+}
+
+/* A conflict is recorded under the id ID/conflict-HASH, in which a long ID is cut: see records/message/conflict.c. */
+#define CONFLICT_MARK "/conflict-"
+enum { CONFLICT_SUFFIX_BYTES = sizeof(CONFLICT_MARK) - 1 + 16, CONFLICT_STEM_MAX = 255 - CONFLICT_SUFFIX_BYTES };
+
+static size_t conflict_stem_length(const relmq__where *w)
+{
+	return relmq__utf8_cut(w->id, w->id_len, CONFLICT_STEM_MAX);
+}
+
+/* Sets `has_conflict` for the page's messages that are done. Each id is one range of the index. */
+static relmq_code find_conflicts(relmq__db *db, const relmq__seen_action *a, page *p, relmq__error *err)
+{
+	relmq__buf sql = { 0 }, bound = { 0 };
+	MYSQL_RES *rows = NULL;
+
+	relmq__buf_addf(&sql,
+	    "SELECT msg_id, queue FROM message_failure FORCE INDEX (msg_id) WHERE %s >= %lld AND (FALSE",
+	    RELMQ__TIMESTAMP_US("failed_at"), (long long) a->began_us);
+	for (const relmq__where *w = p->places; w < p->places + p->count; w++) {
+		if (w->state != RELMQ__IS_DONE)
+			continue;
+
+		relmq__buf_reset(&bound);
+		relmq__buf_add(&bound, w->id, conflict_stem_length(w));
+		relmq__buf_adds(&bound, CONFLICT_MARK "g"); /* sorts behind every hex digit */
+		if (bound.failed)
+			break;
+		relmq__buf_adds(&sql, " OR msg_id BETWEEN ");
+		relmq__sql_bytes(&sql, bound.data, bound.len - 1);
+		relmq__buf_adds(&sql, " AND ");
+		relmq__sql_bytes(&sql, bound.data, bound.len);
+	}
+	relmq__buf_addf(&sql, ") AND LENGTH(msg_id) > %d", CONFLICT_SUFFIX_BYTES);
+	sql.failed = sql.failed || bound.failed;
+
+	relmq_code code = relmq__db_ask(db, &sql, &rows, err);
+	for (MYSQL_ROW row; code == RELMQ_OK && (row = mysql_fetch_row(rows)) != NULL;) {
+		const size_t stem_len = mysql_fetch_lengths(rows)[0] - CONFLICT_SUFFIX_BYTES;
+		for (size_t i = 0; i < p->count; i++) {
+			const relmq__where *w = &p->places[i];
+			const bool is_its_id =
+			    conflict_stem_length(w) == stem_len && memcmp(w->id, row[0], stem_len) == 0;
+			if (is_its_id && row[1] != NULL && strcmp(w->queue, row[1]) == 0)
+				p->touches[i].has_conflict = true;
+		}
+	}
+
+	mysql_free_result(rows);
+	relmq__buf_free(&bound);
+	relmq__buf_free(&sql);
+	return code;
 }
 
 /* Counts the outcomes of the next page of the action's messages or sagas, and stores those that are final. */
@@ -182,6 +251,8 @@ static void read_page(const relmq__finder *f, relmq__seen_action *a, page *p)
 		take_rows(a, rows, p);
 	if (code == RELMQ_OK && a->kind < RELMQ__ACT_SAGA_RETRY)
 		code = relmq__where_find(f, p->places, p->count, a->kind >= RELMQ__ACT_RETRY, &ignored);
+	if (code == RELMQ_OK && a->kind < RELMQ__ACT_RETRY && p->count > 0)
+		code = find_conflicts(f->db, a, p, &ignored);
 
 	for (size_t i = 0; code == RELMQ_OK && i < p->count; i++) {
 		const relmq__action_outcome outcome = outcome_of(a, &p->touches[i], &p->places[i]);
@@ -205,11 +276,14 @@ static void read_page(const relmq__finder *f, relmq__seen_action *a, page *p)
 	mysql_free_result(rows);
 }
 
-/* What became of a message at another destination is not in the rows of its queue. */
+/* What became of a message at another destination is not in the rows of its queue. An action that was not
+ * completed has results only if it records a message after sending it. An edit records it before. */
 static bool has_results(const relmq__seen_action *a)
 {
 	const bool is_elsewhere = a->kind <= RELMQ__ACT_EDIT && strstr(a->what, " --to ") != NULL;
-	return a->state == RELMQ__ACTION_DONE && relmq__action_sends(a->kind) && !is_elsewhere;
+	if (a->state == RELMQ__ACTION_RUNNING || !relmq__action_sends(a->kind) || is_elsewhere)
+		return false;
+	return a->state == RELMQ__ACTION_DONE || a->kind == RELMQ__ACT_REPLAY || a->kind == RELMQ__ACT_RETRY_NOW;
 }
 
 /* The actions take turns, so that a large one does not use up the time of the others. */
