@@ -86,12 +86,12 @@ static void print_relays(const relmq__snapshot *s)
 
 /* --- queues and consumers -------------------------------------------------------------------- */
 
-/* A count that is not known is negative, so it fails these tests too. */
-static bool is_queue_idle(const relmq__snapshot *s, const relmq__seen_queue *q)
+/* Messages that are due or running are ordinary work. A count that is not known is negative, so it fails these tests. */
+static bool is_queue_well(const relmq__snapshot *s, const relmq__seen_queue *q)
 {
-	if (q->ready != 0 || q->consumers <= 0 || relmq__seen_parked(q).count != 0 || relmq__seen_pause(q) != NULL)
+	if (q->consumers <= 0 || relmq__seen_parked(q).count != 0 || relmq__seen_pause(q) != NULL)
 		return false;
-	if (!q->deferred.part.known || q->progress.deferred.count > 0)
+	if (relmq__seen_due(s, q) < 0 || relmq__seen_delayed(q).count != 0)
 		return false;
 	if (relmq__without_broker(s))
 		return true;
@@ -102,28 +102,58 @@ static bool is_queue_idle(const relmq__snapshot *s, const relmq__seen_queue *q)
 	return q->parking.ready == 0 && !relmq__layout_resizes(&q->layout);
 }
 
+/* Ends a sentence with the work of the queues that are well. */
+static void print_work(const relmq__snapshot *s)
+{
+	const relmq__seen_queue *busiest = NULL;
+	int64_t sum = 0, most = 0;
+	bool is_cut = false;
+
+	for (const relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++) {
+		const int64_t due = is_queue_well(s, q) ? relmq__seen_due(s, q) : 0;
+		sum += due;
+		is_cut = is_cut || (due > 0 && q->deferred.of[RELMQ__DEFERRED_WAITING].cut);
+		if (due > most) {
+			most = due;
+			busiest = q;
+		}
+	}
+
+	if (busiest == NULL) {
+		(void) printf(", and nothing waits or is parked");
+		return;
+	}
+
+	(void) printf("; %s%lld %s", is_cut ? "at least " : "", (long long) sum,
+	    sum == 1 ? "message waits or runs" : "messages wait or run");
+	if (s->queue_count > 1)
+		relmq__cell_put(stdout, most == sum ? " in " : ", most in ", busiest->name, "");
+}
+
 static void print_queues(const relmq__snapshot *s)
 {
-	size_t idle = 0;
+	size_t well = 0;
 	for (const relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++)
-		idle += is_queue_idle(s, q);
+		well += is_queue_well(s, q);
 
 	begin_part("queues");
 	if (s->queue_count == 0)
 		(void) printf("not checked: the configuration names none in consumer.queues or dlx.queues");
-	else if (idle == 1 && s->queue_count == 1)
-		relmq__cell_put(stdout, "", s->queues[0].name, " has a consumer, and nothing waits or is parked");
-	else if (idle == s->queue_count)
-		(void) printf("all %zu have a consumer, and nothing waits or is parked", idle);
-	else if (idle > 0)
-		(void) printf(
-		    "%zu of %zu have a consumer, and nothing waits or is parked there; but:", idle, s->queue_count);
+	else if (well == 1 && s->queue_count == 1)
+		relmq__cell_put(stdout, "", s->queues[0].name, " has a consumer");
+	else if (well == s->queue_count)
+		(void) printf("all %zu have a consumer", well);
+	else if (well > 0)
+		(void) printf("%zu of %zu have a consumer", well, s->queue_count);
 	else
 		(void) printf("%zu", s->queue_count);
-	(void) printf("\n");
+
+	if (well > 0)
+		print_work(s);
+	(void) printf("%s\n", well > 0 && well < s->queue_count ? "; but:" : "");
 
 	for (const relmq__seen_queue *q = s->queues; q < s->queues + s->queue_count; q++)
-		if (!is_queue_idle(s, q))
+		if (!is_queue_well(s, q))
 			relmq__status_print_queue(s, q, true);
 }
 
@@ -135,7 +165,7 @@ static bool has_failed_messages(const relmq__snapshot *s, const char *queue)
 	return false;
 }
 
-/* A retry that has since succeeded is no trouble, and neither is a duplicate with the same id. */
+/* A retry that has since succeeded is no trouble, and neither is a duplicate. */
 static bool are_consumers_well(const relmq__snapshot *s, const relmq__queue_report *q)
 {
 	for (size_t i = 0; i < s->consumers.process_count; i++) {
@@ -144,30 +174,48 @@ static bool are_consumers_well(const relmq__snapshot *s, const relmq__queue_repo
 			return false;
 	}
 
-	return q->sum.recent.once_per_drops == 0 && q->sum.bottleneck.cause == RELMQ__CAUSE_NONE &&
-	    !(q->sum.failure.at_ms > 0 && has_failed_messages(s, q->queue)) && relmq__batches_say(q).text[0] == '\0' &&
+	return !(q->sum.failure.at_ms > 0 && has_failed_messages(s, q->queue)) &&
 	    relmq__unused_id_from_say(s, q).text[0] == '\0' && relmq__unused_once_per_say(s, q).text[0] == '\0';
 }
 
-/* Messages without a key are usual, so a sentence for each such queue would fill the screen. */
-static void print_order_hint(const relmq__snapshot *s)
+static bool has_keyless_messages(const relmq__snapshot *s, const relmq__queue_report *q)
 {
-	const char *first = NULL;
-	size_t count = 0;
-	for (const relmq__queue_report *q = s->consumers.queues; q < s->consumers.queues + s->consumers.queue_count;
-	     q++) {
-		if (relmq__keyless_say(s, q).text[0] == '\0')
+	return relmq__keyless_say(s, q).text[0] != '\0';
+}
+
+static bool could_be_faster(const relmq__snapshot *s, const relmq__queue_report *q)
+{
+	return relmq__bottleneck_say(s, q, "").text[0] != '\0' || relmq__batches_say(q).text[0] != '\0';
+}
+
+typedef struct hinted { /* the queues to which a hint applies */
+	size_t count;
+	const relmq__queue_report *first;
+} hinted;
+
+static hinted find_hinted(
+    const relmq__snapshot *s, bool (*applies)(const relmq__snapshot *, const relmq__queue_report *))
+{
+	hinted found = {};
+	for (size_t i = 0; i < s->consumers.queue_count; i++) {
+		if (!applies(s, &s->consumers.queues[i]))
 			continue;
-		if (count++ == 0)
-			first = q->queue;
+		if (found.count++ == 0)
+			found.first = &s->consumers.queues[i];
 	}
-	if (first == NULL)
+	return found;
+}
+
+/* One line for a hint that is usual in a healthy system, where a sentence for each queue would fill the screen. */
+static void print_hint(const char *part, const char *lead, hinted queues)
+{
+	if (queues.count == 0)
 		return;
 
-	begin_part("order");
-	relmq__cell_put(stdout, "messages can change places in ", first, "");
-	if (count > 1)
-		(void) printf(" and %zu more queue%s", count - 1, plural(count - 1));
+	begin_part(part);
+	relmq__cell_put(stdout, lead, queues.first->queue, "");
+	if (queues.count > 1)
+		(void) printf(" and %zu more queue%s", queues.count - 1, plural(queues.count - 1));
 	(void) printf("; --all says why\n");
 }
 
@@ -197,10 +245,14 @@ static void print_consumers(const relmq__snapshot *s)
 		(void) printf("none reports\n");
 	}
 
+	const hinted slow = find_hinted(s, could_be_faster);
 	for (const relmq__queue_report *q = all->queues; q < all->queues + all->queue_count; q++)
-		if (!are_consumers_well(s, q))
+		if (!are_consumers_well(s, q) || (slow.count == 1 && q == slow.first))
 			relmq__status_print_consumers_of(s, q);
-	print_order_hint(s);
+
+	if (slow.count > 1)
+		print_hint("speed", "a bottleneck slows ", slow);
+	print_hint("order", "messages can change places in ", find_hinted(s, has_keyless_messages));
 }
 
 /* These counts include the queues that the configuration does not name. */

@@ -17,7 +17,7 @@ class Status(Orders):
         self.use()
         consumer = self.consumer()
         self.run_each(message("a", 42), message("b", 42))
-        self.until(lambda: "in all: 1 done, 0 retried, 0 parked, 1 dropped by once_per" in self.status())
+        self.until(lambda: "in all: 1 done, 0 retried, 0 parked, 1 dropped by once_per" in self.status("--all"))
         self.assertNotIn("another payload", self.status())
         self.assertIn("message b is a duplicate by once_per: message a has done the same step", consumer.log())
 

@@ -1,6 +1,8 @@
 """`relmq status` fits a screen while all is well, and leaves out nothing that is not."""
 
+import http.server
 import re
+import threading
 
 from tests.rig import ENV, Case, quick
 from tests.rig.ports import reserve_port
@@ -11,12 +13,28 @@ HANDLER = {"kind": "sql", "statements": ["DO :payload.n"]}
 class Screen(Case):
     maxDiff = None
 
-    def install(self, count, **sections):
-        self.entries = [{"queue": f"gateway.queue{n:03}", "handler": HANDLER} for n in range(count)]
+    def install(self, count, entry=None, **sections):
+        self.entries = [{"queue": f"gateway.queue{n:03}", "handler": HANDLER} | (entry or {}) for n in range(count)]
         self.configure(consumer={"queues": self.entries, "report_interval": "500ms"}, **sections)
 
     def send(self, queue, payload='{"n": 1}'):
         self.sql("INSERT INTO message_outbox (routing_key, payload) VALUES (%s, %s)", queue, payload)
+
+    def hanging_service(self):
+        """A handler whose calls stay open until the case ends."""
+        over = threading.Event()
+
+        class Hangs(http.server.BaseHTTPRequestHandler):
+            def do_POST(self):
+                over.wait()
+
+        url = self.http_server(Hangs).url
+        self.addCleanup(over.set)
+        return {"kind": "http", "url": url}
+
+    def fill(self, counts):
+        rows = [f"""('{self.entries[n]["queue"]}', 'anna', '{{"n": 1}}')""" for n in counts for _ in range(counts[n])]
+        self.sql("INSERT INTO message_outbox (routing_key, business_key, payload) VALUES " + ",".join(rows))
 
     def until_it_fits(self, *words):
         def misfit():
@@ -53,6 +71,22 @@ class WithoutBroker(Screen):
         self.assertIn("\ninbox\n", everything)
         self.assertIn("--all cannot be combined", self.call("relmq", "status", "--all", "parked", status=2))
 
+    def test_busy_queues_are_summed_up(self):
+        self.without_broker()
+        self.install(30, {"handler": self.hanging_service()})
+        self.call("relmq", "setup")
+        self.start("relmq", "run")
+        self.fill(dict.fromkeys(range(30), 2) | {3: 5})
+        self.until_it_fits("all 30 have a consumer; 63 messages wait or run, most in gateway.queue003\n")
+
+    def test_duplicates_are_summed_up(self):
+        self.without_broker()
+        self.install(8, {"once_per": "payload.n"})
+        self.call("relmq", "setup")
+        self.start("relmq", "run")
+        self.fill(dict.fromkeys(range(8), 2))
+        self.until_it_fits("8 done, 0 retried, 0 parked, 8 dropped by once_per")
+
 
 class WithBroker(Screen):
     def prepare(self):
@@ -63,6 +97,13 @@ class WithBroker(Screen):
         self.call("relmq", "setup")
         self.start("relmq", "run")
         self.until_it_fits("gateway.queue000 has a consumer", "relays     1 alive\nqueues")
+
+    def test_messages_that_a_consumer_has_fetched_are_counted(self):
+        self.install(2, {"handler": self.hanging_service()})
+        self.call("relmq", "setup")
+        self.start("relmq", "run")
+        self.fill({1: 15})
+        self.until_it_fits("all 2 have a consumer; 15 messages wait or run in gateway.queue001\n")
 
     def test_a_rule_that_is_not_known_of_any_queue_does_not_list_them(self):
         self.install(12)

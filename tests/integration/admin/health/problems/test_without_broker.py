@@ -163,7 +163,7 @@ class WithoutBroker(Tools):
         self.assertRegex(self.relmq("status"), "orders +at least 1 waiting, 1 retrying, at least 10000 held")
         self.assertTrue(self.status()["queues"][0]["lists"]["at_least"])
         self.sql(f"UPDATE message_deferred SET attempts = 0, next_attempt_at = {NOW} WHERE msg_id = 'c'")
-        self.assertRegex(self.relmq("status"), "orders +10203 waiting, 1 consumer")
+        self.assertIn("orders has a consumer; 10203 messages wait or run\n", self.relmq("status"))
         self.report(ready=list(range(2000, 9000, 1000)), bottleneck={"cause": "workers", "limit": 4, "for_ms": 60000})
         problem = self.problems()["queue-growing orders"]
         self.assertIn("consumer.workers is 4", problem["sentence"])
