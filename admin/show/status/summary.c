@@ -86,7 +86,7 @@ static void print_relays(const relmq__snapshot *s)
 
 /* --- queues and consumers -------------------------------------------------------------------- */
 
-/* Messages that are due or running are ordinary work. A count that is not known is negative, so it fails these tests. */
+/* Messages that are due or running are ordinary work. A count that is not known is negative, and fails the tests. */
 static bool is_queue_well(const relmq__snapshot *s, const relmq__seen_queue *q)
 {
 	if (q->consumers <= 0 || relmq__seen_parked(q).count != 0 || relmq__seen_pause(q) != NULL)

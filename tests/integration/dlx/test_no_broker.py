@@ -35,7 +35,8 @@ class Commands(Rows, NoBroker):
         self.put("m", queue="mail")
         self.sql(f"UPDATE message_parked SET replayed_at = NOW() WHERE msg_id = 'gone'; {LEASED}")
         before = self.sql("CHECKSUM TABLE message_parked")
-        self.assertRegex(self.dlx("list"), r"(?s)\na +k .*\nb +k .*\nc +other .*no stock\n3 parked message\(s\)\n$")
+        self.assertRegex(self.dlx("list"), r"(?s)\na +k .*\nb +k .*\nc +other .*no stock\n3 parked message\(s\)\n"
+                         r"relmq: warning: 1 row\(s\) [^\n]* their queue is not configured\n$")
         self.assertEqual([json.loads(line)["id"] for line in self.dlx("list", "--json", config=TWO).splitlines()],
                          list("abcm"))  # in order
         self.assertIn("1 of 4 parked", self.dlx("list", "--limit", "1", config=TWO))
