@@ -44,10 +44,10 @@ static void add_place(relmq__buf *b, const relmq__trace_state *p, bool for_servi
 	relmq__json_end_object(b);
 }
 
-/* With these, the asker can search its own outbox for this service's values, and knows what nobody has searched. */
+/* With these, the asker can search its own messages for this service's values, and knows what nobody has searched. */
 static void add_paths(relmq__buf *b, const relmq__trace *t)
 {
-	relmq__json_bool(b, "has_unsent", t->has_unsent);
+	relmq__json_bool(b, "has_kept", t->has_kept);
 	relmq__json_array(b, "paths");
 	for (size_t i = 0; i < t->path_count && i < RELMQ__ANSWER_LINES; i++) {
 		relmq__json_object(b, NULL);

@@ -61,21 +61,23 @@ static bool leads_to(const char *from, relmq__msg *msg, relmq__source_body *body
 	return strchr(from, '\n') != NULL && !entity.failed && strcmp(relmq__buf_text(&entity), value) == 0;
 }
 
-bool relmq__trace_has_value(const relmq__trace *t, const char *queue, relmq__msg *msg, const char *value)
+bool relmq__trace_has_paths(const relmq__trace *t)
+{
+	for (size_t i = 0; i < t->path_count; i++)
+		if (t->paths[i].is_new)
+			return true;
+	return false;
+}
+
+bool relmq__trace_has_value(const relmq__trace *t, relmq__msg *msg, const char *value)
 {
 	[[gnu::cleanup(relmq__source_close_body)]] relmq__source_body body = {};
-	const char *tried = "";
 
 	if (relmq__bytes_are(relmq__msg_header_bytes(msg, "x-relmq-key"), value))
 		return true;
 
-	for (const relmq__trace_path *p = t->paths; p < t->paths + t->path_count; p++) {
-		if (p->from[0] == '\0' || strcmp(p->from, tried) == 0 ||
-		    (queue != NULL && strcmp(p->queue, queue) != 0))
-			continue;
-		if (leads_to(p->from, msg, &body, value))
+	for (const relmq__trace_path *p = t->paths; p < t->paths + t->path_count; p++)
+		if (p->is_new && leads_to(p->from, msg, &body, value))
 			return true;
-		tried = p->from;
-	}
 	return false;
 }

@@ -7,10 +7,12 @@
 #include "admin/lookup/sagas.h"
 #include "admin/lookup/where.h"
 #include "admin/trace/timeline/timeline.h"
+#include "mq/connection.h"
 #include "mq/message.h"
 #include "records/waiting/deferred_state.h"
 
 enum {
+	RELMQ__TRACE_PATIENCE = 10, /* a patient question multiplies the bounds on reading messages by this */
 	RELMQ__TRACE_ID_MAX = 255,
 	RELMQ__TRACE_CONSUMERS_MAX = 200,
 	RELMQ__TRACE_SAGAS_MAX = 20,
@@ -61,6 +63,7 @@ typedef struct relmq__trace_search {
 	relmq__trace_id ids[RELMQ__TRACE_MESSAGES_MAX];
 	size_t id_count;
 	relmq__trace_letters letters;
+	bool lacks_broker;   /* it has failed, and is not asked again */
 	bool has_sagas;      /* message_saga can be read */
 	bool has_sought;     /* message_sought can be read */
 	bool has_once_per;   /* the columns of addition 32 can be read in message_inbox */
@@ -102,21 +105,35 @@ void relmq__trace_message_without_id(relmq__trace_search *s, const char *queue, 
 
 /** Adds the configured queues and their paths to the trace. */
 void relmq__trace_add_own_paths(relmq__trace *t, const relmq__settings *s);
-/** Whether the message has the value as its business key, or where a path of `queue` leads. NULL: of any queue. Each
- *  part of a once_per counts, and so does the whole. */
-bool relmq__trace_has_value(const relmq__trace *t, const char *queue, relmq__msg *msg, const char *value);
+bool relmq__trace_has_paths(const relmq__trace *t);
+/** Whether the message has the value as its business key, or where any queue's path leads: a queue without once_per may
+ *  get the same payments as one with it. Each part of a once_per counts, and so does the whole. */
+bool relmq__trace_has_value(const relmq__trace *t, relmq__msg *msg, const char *value);
 
 /* --- contents.c ------------------------------------------------------------------------------ */
 
-/** Reads the messages that wait or are parked in a table, and adds those that have the question's value to `ids`. Adds
- *  a gap for a table with too many. */
+/** Reads the messages that a table keeps, and adds those that have the question's value to `ids`. Adds a gap for a table
+ *  with too many. */
 void relmq__trace_find_in_contents(relmq__trace_search *s);
 
-/* --- broker.c -------------------------------------------------------------------------------- */
+/* --- work_queues.c --------------------------------------------------------------------------- */
 
-/** Reads the parking queues into `letters`, and gives all messages back. Adds a gap for each that was not read whole,
- *  and for each work queue with messages. Call outside a transaction. */
-void relmq__trace_read_broker(relmq__trace_search *s);
+/** Adds a gap for each work queue with messages, and for each whose consumers may have some. */
+void relmq__trace_count_work(relmq__trace_search *s);
+/** Connects with a time-out that fits the question, which `broker` then has too. A failure adds a gap. */
+bool relmq__trace_connect(relmq__trace_search *s, relmq__conn *conn, relmq__rabbitmq_settings *broker);
+/** Closes the connection. After a failure `err`, adds a gap. */
+void relmq__trace_disconnect(relmq__trace_search *s, relmq__conn *conn, const relmq__error *err);
+/** As relmq__trace_add_gap(), for a queue's name of any bytes. */
+bool relmq__trace_add_queue_gap(relmq__trace *t, const char *queue);
+
+/* --- parking_queues.c ------------------------------------------------------------------------ */
+
+/** Reads the parking queues into `letters`, and gives all messages back. Adds a gap for each that was not read whole.
+ *  Call outside a transaction. */
+void relmq__trace_read_letters(relmq__trace_search *s);
+/** Adds a gap for each parking queue that should have messages which were not among `letters`. */
+void relmq__trace_check_letters(relmq__trace_search *s);
 /** Is it certain that the parking queue of `queue` lacks a message that was parked at `parked_us`? */
 bool relmq__trace_is_missing(
     const relmq__trace_search *s, const char *queue, const relmq__trace_id *id, int64_t parked_us);

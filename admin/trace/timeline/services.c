@@ -1,6 +1,6 @@
 /* admin/trace/timeline/services.c - joins the traces of other services to that of this database. One service may know
- * a message by its value of once_per, and another only by its id. So all are asked for the value, and then for the ids
- * that only others have found. A service asks no other. An answer is data: none of its commands is shown. */
+ * a message by its value of once_per, and another only by its id. So each is asked again while others have found ids
+ * that it has not searched for. A service asks no other. An answer is data: none of its commands is shown. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -78,7 +78,7 @@ static void propose(relmq__trace *t, relmq__trace_state *p, const char *theirs)
 	    t, "%s; run the command on a machine of service %s, with its configuration", p->text, p->service);
 }
 
-/* Services that share a database know the same events and places, and a service's second answer may repeat some. */
+/* Services that share a database know the same events and places. */
 static void add_event(relmq__trace *t, const json_t *item, const char *service)
 {
 	const relmq__trace_event e = { relmq__answer_number(item, "at_us"), text_of(t, item, "msg_id"),
@@ -112,9 +112,9 @@ static void add_place(relmq__trace *t, const json_t *item, const char *service)
 		if (p.msg_id[0] == '\0' || strcmp(o->msg_id, p.msg_id) != 0 || strcmp(o->saga, p.saga) != 0)
 			continue;
 
-		bool is_earlier_answer =
-		    o->service != NULL && o->service != service && strcmp(o->service, service) == 0;
-		if (strcmp(o->consumer, p.consumer) == 0 && (is_earlier_answer || strcmp(o->state, p.state) == 0))
+		bool is_same_queue =
+		    o->queue == NULL || o->queue[0] == '\0' || p.queue[0] == '\0' || strcmp(o->queue, p.queue) == 0;
+		if (is_same_queue && strcmp(o->consumer, p.consumer) == 0 && strcmp(o->state, p.state) == 0)
 			return;
 		is_new_message = false;
 	}
@@ -136,21 +136,7 @@ static const json_t *item_of(const relmq__service_answer *a, const char *list, s
 	return i < RELMQ__ANSWER_LINES ? relmq__answer_item(a->json, list, i) : NULL;
 }
 
-/* False: the trace has them all already. */
-static bool add_gaps(relmq__trace *t, const relmq__service_answer *a, const char *service)
-{
-	const json_t *item;
-	bool has_new = false;
-
-	for (size_t i = 0; json_is_string(item = item_of(a, "not_searched", i)); i++)
-		if (relmq__trace_add_gap(
-		        t, relmq__trace_format(t, "%.300s at %s", sentence_of(t, json_string_value(item)), service)))
-			has_new = true;
-	return has_new;
-}
-
-/* The notes of a second answer mostly repeat those of the first. */
-static void add_answer(relmq__trace *t, const relmq__service_answer *a, bool is_second)
+static void add_answer(relmq__trace *t, const relmq__service_answer *a)
 {
 	const json_t *item;
 	const char *service = name_of(t, a);
@@ -167,10 +153,11 @@ static void add_answer(relmq__trace *t, const relmq__service_answer *a, bool is_
 		add_event(t, item, service);
 	for (size_t i = 0; (item = item_of(a, "now", i)) != NULL; i++)
 		add_place(t, item, service);
-
-	if (add_gaps(t, a, service) || !is_second)
-		for (size_t i = 0; json_is_string(item = item_of(a, "notes", i)); i++)
-			relmq__trace_add_note(t, "service %s: %s", service, sentence_of(t, json_string_value(item)));
+	for (size_t i = 0; json_is_string(item = item_of(a, "notes", i)); i++)
+		relmq__trace_add_note(t, "service %s: %s", service, sentence_of(t, json_string_value(item)));
+	for (size_t i = 0; json_is_string(item = item_of(a, "not_searched", i)); i++)
+		(void) relmq__trace_add_gap(
+		    t, relmq__trace_format(t, "%.300s at %s", sentence_of(t, json_string_value(item)), service));
 }
 
 /* --- the paths of the services --------------------------------------------------------------- */
@@ -189,67 +176,42 @@ static void add_paths(relmq__trace *t, const relmq__service_answer *a)
 		        relmq__trace_format(t, "%s", relmq__answer_text(item, "from")), a->service->name });
 }
 
-static bool knows_path(const relmq__trace *t, const relmq__service_answer *a, const char *from)
+static bool lacks_path(const relmq__trace *t, const relmq__service_answer *a)
 {
-	for (const relmq__trace_path *p = t->paths; p < t->paths + t->path_count; p++)
-		if (p->service == a->service->name && strcmp(p->from, from) == 0)
+	for (const relmq__trace_path *p = t->paths; p < t->paths + t->path_count; p++) {
+		bool is_known = !p->is_new;
+		for (const relmq__trace_path *its = t->paths; !is_known && its < t->paths + t->path_count; its++)
+			is_known = its->service == a->service->name && strcmp(its->from, p->from) == 0;
+		if (!is_known)
 			return true;
-	return from[0] == '\0';
+	}
+	return false;
 }
 
 /* A service is not told the paths of others, because whoever may ask it could then probe its payloads. */
-static void add_gaps_of_paths(relmq__trace *t, const relmq__service_answer *a)
+static void add_gap_of_paths(relmq__trace *t, const relmq__service_answer *a)
 {
-	const char *service = name_of(t, a);
-	size_t known = 0;
+	const char *service = name_of(t, a), *place = relmq__trace_format(t, "a part of service %s", service);
 
-	if (a->json != NULL && !has_paths(a) &&
-	    relmq__trace_add_gap(t, relmq__trace_format(t, "a part of service %s", service)))
+	if (a->json != NULL && !has_paths(a) && relmq__trace_add_gap(t, place))
 		relmq__trace_add_note(t, "service %s has an earlier release, which searches less: upgrade it", service);
-
-	while (
-	    relmq__answer_is(a->json, "has_unsent") && known < t->path_count && knows_path(t, a, t->paths[known].from))
-		known++;
-	if (relmq__answer_is(a->json, "has_unsent") && known < t->path_count &&
-	    relmq__trace_add_gap(t, relmq__trace_format(t, "a part of message_outbox at %s", service)))
+	else if (relmq__answer_is(a->json, "has_kept") && lacks_path(t, a) && relmq__trace_add_gap(t, place))
 		relmq__trace_add_note(t,
-		    "service %s has unsent messages, and does not know the values that other services read from them:"
-		    " run the trace there too",
+		    "service %s has unsent, waiting, parked or dropped messages, and does not know the values that other"
+		    " services read from them: run the trace there too",
 		    service);
 }
 
 /* --- the ids that others have found ---------------------------------------------------------- */
 
-/* Appends the id as relmq__trace_question.ids has it, unless it is there. `ids` begins with a dot. */
-static void add_id(relmq__buf *ids, const char *shown)
-{
-	const relmq__trace_id id = bytes_of(shown);
-	[[gnu::cleanup(relmq__buf_free)]] relmq__buf item = {};
+enum { LEADS_MAX = 2 * RELMQ__TRACE_MESSAGES_MAX, ROUNDS_MAX = 4 };
 
-	relmq__buf_adds(&item, ".");
-	relmq__buf_add_hex(&item, id.bytes, id.len);
-	relmq__buf_adds(&item, ".");
-
-	ids->failed = ids->failed || item.failed;
-	if (id.len > 0 && !ids->failed && strstr(ids->data, item.data) == NULL)
-		relmq__buf_adds(ids, item.data + 1);
-}
-
-/* "": there is none. */
-static const char *ids_in_answers(relmq__trace *t, const relmq__service_answer *answers, size_t count)
-{
-	const json_t *item;
-	relmq__buf ids = {};
-
-	relmq__buf_adds(&ids, ".");
-	for (const relmq__service_answer *a = answers; a < answers + count; a++)
-		for (size_t i = 0; (item = item_of(a, "now", i)) != NULL; i++)
-			if (strcmp(relmq__answer_text(item, "state"), "unknown") != 0)
-				add_id(&ids, relmq__answer_text(item, "msg_id"));
-
-	const char *all = relmq__trace_take(t, &ids);
-	return all[0] != '\0' ? all + 1 : all;
-}
+typedef struct leads {      /* the ids that anybody has found, as printable text; none follows from an earlier one */
+	relmq__trace texts; /* only owns them */
+	const char *ids[LEADS_MAX];
+	size_t count;
+	bool is_full;
+} leads;
 
 static bool follows_from(const char *id, const char *cause)
 {
@@ -257,51 +219,152 @@ static bool follows_from(const char *id, const char *cause)
 	return len > 0 && strncmp(id, cause, len) == 0 && (id[len] == '\0' || id[len] == '/' || cause[len - 1] == '/');
 }
 
-/* Whether the service has searched for the id, because it is the question, or it has found the id or its cause. */
-static bool has_searched(const relmq__service_answer *a, const char *asked_id, const char *id)
+static void add_lead(leads *l, const char *id)
 {
-	const json_t *item;
-	for (size_t i = 0; (item = item_of(a, "now", i)) != NULL; i++)
-		if (strcmp(relmq__answer_text(item, "state"), "unknown") != 0 &&
-		    follows_from(id, relmq__answer_text(item, "msg_id")))
-			return true;
-	return id[0] == '\0' || follows_from(id, asked_id);
+	for (size_t i = 0; i < l->count; i++)
+		if (follows_from(id, l->ids[i]))
+			return;
+
+	if (l->count == LEADS_MAX)
+		l->is_full = true;
+	else if (id[0] != '\0')
+		l->ids[l->count++] = relmq__trace_format(&l->texts, "%s", id);
 }
 
-/* Asks the services that have answered for the ids of the trace that they have not searched for. */
-static void ask_for_ids(
-    relmq__trace *t, const relmq__trace_question *q, const relmq__service_answer *first, size_t count)
+/* The id of a place that the service has found; NULL after the last. */
+static const char *found_id(const relmq__service_answer *a, size_t i)
 {
-	relmq__service_answer second[RELMQ__SERVICES_MAX];
-	const char *asked_id = q->as_id ? relmq__trace_printable(t, q->value, strlen(q->value)) : "";
-	relmq__buf ids = {}, form = {};
-	size_t asked = 0;
+	const json_t *item = item_of(a, "now", i);
+	if (item == NULL)
+		return NULL;
+	return strcmp(relmq__answer_text(item, "state"), "unknown") != 0 ? relmq__answer_text(item, "msg_id") : "";
+}
 
-	relmq__buf_adds(&ids, ".");
-	for (const relmq__service_answer *a = first; a < first + count; a++) {
-		bool lacks_some = false;
-		for (const relmq__trace_state *p = t->states; has_paths(a) && p < t->states + t->state_count; p++) {
-			if (has_searched(a, asked_id, p->msg_id))
-				continue;
-			add_id(&ids, p->msg_id);
-			lacks_some = true;
-		}
-		if (lacks_some)
-			second[asked++] = (relmq__service_answer){ .service = a->service };
+/* The leads from `first` on, as relmq__trace_question.ids has them. */
+static const char *list_of(leads *l, size_t first)
+{
+	relmq__buf list = {};
+	for (size_t i = first; i < l->count; i++) {
+		const relmq__trace_id id = bytes_of(l->ids[i]);
+		relmq__buf_add_hex(&list, id.bytes, id.len);
+		relmq__buf_adds(&list, ".");
 	}
+	return relmq__trace_take(&l->texts, &list);
+}
 
-	const char *all = relmq__trace_take(t, &ids);
-	if (strlen(all) <= 1)
-		return;
+/* Whoever has found an id has searched for all that follows from it. The first `told` leads were in the question. */
+static bool service_lacks_leads(const relmq__service_answer *a, const leads *l, size_t told)
+{
+	for (size_t i = told; i < l->count && has_paths(a); i++) {
+		const char *found;
+		size_t k = 0;
+		while ((found = found_id(a, k)) != NULL && !follows_from(l->ids[i], found))
+			k++;
+		if (found == NULL)
+			return true;
+	}
+	return false;
+}
 
-	relmq__services_field(&form, "ids", all + 1);
-	relmq__services_ask(second, asked, RELMQ__ASK_TRACE, &form);
+static bool own_lacks_leads(const relmq__trace *t, const leads *l, size_t told)
+{
+	for (size_t i = told; i < l->count; i++) {
+		size_t k = 0;
+		while (k < t->state_count && !follows_from(l->ids[i], t->states[k].msg_id))
+			k++;
+		if (k == t->state_count)
+			return true;
+	}
+	return false;
+}
+
+/* --- the rounds ------------------------------------------------------------------------------ */
+
+typedef struct inquiry {
+	const relmq__settings *settings;
+	const relmq__trace_question *question;
+	const relmq__trace_sessions *sessions;
+	leads leads;
+	size_t in_value; /* 1 if the first lead is the question's value, otherwise 0 */
+	relmq__service_answer answers[RELMQ__SERVICES_MAX]; /* the latest of each service */
+	size_t told[RELMQ__SERVICES_MAX], own_told;         /* how many leads each was asked for */
+} inquiry;
+
+/* Asks the services that have not been asked, or have answered and lack leads. False: there is none. */
+static bool ask_services(inquiry *in, bool is_first)
+{
+	relmq__service_answer fresh[RELMQ__SERVICES_MAX];
+	relmq__buf form = {};
+	size_t count = 0;
+
+	for (size_t i = 0; i < in->settings->service_count; i++)
+		if (is_first || service_lacks_leads(&in->answers[i], &in->leads, in->told[i]))
+			fresh[count++] = (relmq__service_answer){ .service = &in->settings->services[i] };
+	if (count == 0)
+		return false;
+
+	relmq__services_field(&form, in->question->as_id ? "id" : "key", in->question->value);
+	relmq__services_field(&form, "ids", list_of(&in->leads, in->in_value));
+	relmq__services_ask(fresh, count, RELMQ__ASK_TRACE, &form);
 	relmq__buf_free(&form);
 
-	for (size_t i = 0; i < asked; i++) {
-		add_answer(t, &second[i], true);
-		json_decref(second[i].json);
+	const size_t told = in->leads.count;
+	for (const relmq__service_answer *a = fresh; a < fresh + count; a++) {
+		const ptrdiff_t i = a->service - in->settings->services;
+		json_decref(in->answers[i].json);
+		in->answers[i] = *a;
+		in->told[i] = told;
+
+		const char *id;
+		for (size_t k = 0; (id = found_id(a, k)) != NULL; k++)
+			add_lead(&in->leads, id);
 	}
+	return true;
+}
+
+/* Replaces `t` by what this service knows of the question and the leads. */
+static relmq_code search_own(inquiry *in, relmq__trace *t, relmq__error *err)
+{
+	relmq__trace_question own = *in->question;
+	relmq__db db;
+
+	relmq__trace_free(t);
+	for (size_t i = 0; i < in->settings->service_count; i++)
+		add_paths(t, &in->answers[i]);
+	own.ids = list_of(&in->leads, in->in_value);
+	in->own_told = in->leads.count;
+
+	relmq_code code = in->sessions->open(in->sessions->arg, &db, err);
+	if (code != RELMQ_OK)
+		return code;
+	code = relmq__trace_add_own(t, &db, in->settings, &own, true, err);
+	in->sessions->close(in->sessions->arg, &db);
+
+	for (size_t i = 0; i < t->state_count; i++)
+		add_lead(&in->leads, t->states[i].msg_id);
+	return code;
+}
+
+static relmq_code run_rounds(inquiry *in, relmq__trace *t, relmq__error *err)
+{
+	(void) ask_services(in, true);
+	relmq_code code = search_own(in, t, err);
+	bool is_settled = false;
+
+	for (int round = 1; round < ROUNDS_MAX && code == RELMQ_OK && !is_settled; round++) {
+		is_settled = !ask_services(in, false);
+		if (own_lacks_leads(t, &in->leads, in->own_told)) {
+			code = search_own(in, t, err);
+			is_settled = false;
+		}
+	}
+
+	for (size_t i = 0; i < in->settings->service_count; i++)
+		if ((in->leads.is_full || service_lacks_leads(&in->answers[i], &in->leads, in->told[i])) &&
+		    relmq__trace_add_gap(t, "further ids at the services"))
+			relmq__trace_add_note(
+			    t, "not every service was asked for every id that others have found: trace one id");
+	return code;
 }
 
 /* --- the whole ------------------------------------------------------------------------------- */
@@ -322,50 +385,29 @@ static void drop_outdated(relmq__trace *t)
 	t->state_count = kept;
 }
 
-static relmq_code add_own(relmq__trace *t, const relmq__settings *s, const relmq__trace_question *q,
-    const relmq__trace_sessions *sessions, relmq__error *err)
-{
-	relmq__db db;
-	relmq_code code = sessions->open(sessions->arg, &db, err);
-	if (code != RELMQ_OK)
-		return code;
-
-	code = relmq__trace_add_own(t, &db, s, q, true, err);
-	sessions->close(sessions->arg, &db);
-	return code;
-}
-
 relmq_code relmq__trace_everywhere(relmq__trace *t, const relmq__settings *s, const relmq__trace_question *q,
     const relmq__trace_sessions *sessions, relmq__error *err)
 {
-	relmq__service_answer answers[RELMQ__SERVICES_MAX];
-	relmq__trace_question own = *q;
-	relmq__buf form = {};
+	inquiry in = { s, q, .sessions = sessions };
 
 	*t = (relmq__trace){};
 	relmq_code code = relmq__trace_check(q, err);
 	if (code != RELMQ_OK)
 		return code;
 
-	relmq__services_field(&form, q->as_id ? "id" : "key", q->value);
-	if (s->service_count > 0)
-		relmq__services_ask_all(answers, s, RELMQ__ASK_TRACE, &form);
-	relmq__buf_free(&form);
+	if (q->as_id)
+		add_lead(&in.leads, relmq__trace_printable(&in.leads.texts, q->value, strlen(q->value)));
+	in.in_value = in.leads.count;
+	code = run_rounds(&in, t, err);
 
-	for (size_t i = 0; i < s->service_count; i++)
-		add_paths(t, &answers[i]);
-	own.ids = ids_in_answers(t, answers, s->service_count);
-	code = add_own(t, s, &own, sessions, err);
-
-	for (size_t i = 0; i < s->service_count && code == RELMQ_OK; i++) {
-		add_answer(t, &answers[i], false);
-		add_gaps_of_paths(t, &answers[i]);
+	for (size_t i = 0; i < s->service_count; i++) {
+		add_answer(t, &in.answers[i]);
+		add_gap_of_paths(t, &in.answers[i]);
+		json_decref(in.answers[i].json);
 	}
-	if (code == RELMQ_OK)
-		ask_for_ids(t, q, answers, s->service_count);
-	for (size_t i = 0; i < s->service_count; i++)
-		json_decref(answers[i].json);
 
+	t->failed = t->failed || in.leads.texts.failed;
+	relmq__trace_free(&in.leads.texts);
 	drop_outdated(t);
 	return code == RELMQ_OK ? relmq__trace_conclude(t, s, q, err) : code;
 }

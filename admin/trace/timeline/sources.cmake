@@ -1,10 +1,10 @@
 list(APPEND relmq_admin_sources
-    admin/trace/timeline/broker.c
     admin/trace/timeline/command.c
     admin/trace/timeline/contents.c
     admin/trace/timeline/history.c
     admin/trace/timeline/json.c
     admin/trace/timeline/message.c
+    admin/trace/timeline/parking_queues.c
     admin/trace/timeline/paths.c
     admin/trace/timeline/rows.c
     admin/trace/timeline/rows_deferred.c
@@ -17,4 +17,5 @@ list(APPEND relmq_admin_sources
     admin/trace/timeline/steps.c
     admin/trace/timeline/timeline.c
     admin/trace/timeline/trace.c
-    admin/trace/timeline/verdict.c)
+    admin/trace/timeline/verdict.c
+    admin/trace/timeline/work_queues.c)

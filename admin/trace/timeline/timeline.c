@@ -194,6 +194,10 @@ void relmq__trace_add_path(relmq__trace *t, relmq__trace_path path)
 	if (paths == NULL)
 		return;
 
+	path.is_new = path.from[0] != '\0';
+	for (size_t i = 0; i < t->path_count && path.is_new; i++)
+		path.is_new = strcmp(paths[i].from, path.from) != 0;
+
 	paths[t->path_count++] = path;
 	t->paths = paths;
 }

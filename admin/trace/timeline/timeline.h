@@ -87,6 +87,7 @@ typedef struct relmq__trace_path {
 	const char *queue;
 	const char *from;    /* the text of its once_per, key_from or id_from; "": the entry only names the queue */
 	const char *service; /* that has the queue; NULL: this one */
+	bool is_new;         /* `from` is not empty, and no earlier path has it; set when the path is added */
 } relmq__trace_path;
 
 /* Each outcome's constant, and its name in JSON. */
@@ -122,7 +123,7 @@ typedef struct relmq__trace {
 	const char *verdict;  /* the outcome, the places and the gaps, in one line */
 	int64_t retention_ms; /* the shortest time for which this database keeps ids; 0: not known */
 	bool more;            /* more messages match than the trace has */
-	bool has_unsent;      /* this database's outbox has rows that wait */
+	bool has_kept;        /* this service keeps unsent, waiting, parked or dropped messages */
 	bool failed;          /* out of memory */
 	struct relmq__trace_text *texts;
 } relmq__trace;

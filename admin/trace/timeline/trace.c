@@ -124,8 +124,6 @@ relmq_code relmq__trace_check(const relmq__trace_question *q, relmq__error *err)
 
 static void read_tables(relmq__trace_search *s)
 {
-	if (s->code == RELMQ_OK)
-		s->code = begin(s);
 	relmq__trace_find(s);
 	s->few_keys = !s->question->as_id || s->id_count <= FEW_MESSAGES;
 
@@ -160,7 +158,13 @@ relmq_code relmq__trace_add_own(relmq__trace *t, relmq__db *db, const relmq__set
 	relmq__trace_search search = { .trace = t, .question = q, .db = db, .settings = s, .err = err };
 
 	relmq__trace_add_own_paths(t, s);
-	relmq__trace_read_broker(&search);
+	relmq__trace_read_letters(&search);
+	if (search.code == RELMQ_OK)
+		search.code = begin(&search);
+
+	/* A message that the snapshot no longer has in the outbox is now in its work queue, or has gone further. */
+	relmq__trace_count_work(&search);
+	relmq__trace_check_letters(&search);
 	read_tables(&search);
 	if (knows_all_paths)
 		add_foreign_queues(&search);
@@ -227,6 +231,7 @@ relmq_code relmq__trace_id_in_tables(
 	if (code != RELMQ_OK)
 		return code;
 
+	search.code = begin(&search);
 	read_tables(&search);
 	code = end(&search);
 	return code == RELMQ_OK ? relmq__trace_conclude(t, s, &q, err) : code;

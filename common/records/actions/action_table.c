@@ -59,6 +59,33 @@ void relmq__subject_unlock(relmq__db *db, const char *subject)
 	relmq__buf_free(&name);
 }
 
+#define READING_LOCK "CONCAT('relmq.reading.', LEFT(SHA2(CONCAT(HEX(DATABASE()), '/', HEX(%s:bytes)), 256), 32))"
+
+bool relmq__reading_begin(relmq__db *db, const char *queue, int wait_s)
+{
+	relmq__buf name = {};
+	relmq__error unread;
+	bool mine = false;
+	if (db->mysql == NULL)
+		return true;
+
+	relmq__sql_addf(&name, READING_LOCK, queue);
+	relmq_code code = relmq__lock_take(db, relmq__buf_text(&name), wait_s, &mine, &unread);
+	relmq__buf_free(&name);
+	return mine || code != RELMQ_OK;
+}
+
+void relmq__reading_end(relmq__db *db, const char *queue)
+{
+	relmq__buf name = {};
+	if (db->mysql == NULL)
+		return;
+
+	relmq__sql_addf(&name, READING_LOCK, queue);
+	relmq__lock_release(db, relmq__buf_text(&name));
+	relmq__buf_free(&name);
+}
+
 /* --- writing -------------------------------------------------------------------------------- */
 
 static bool goes_on(const relmq__record *r)

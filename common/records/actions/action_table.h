@@ -68,6 +68,14 @@ typedef struct relmq__seen_action {
 /** Deletes some pages of the actions that ended more than `retention_ms` ago, with the rows of their messages. */
 [[nodiscard]] relmq_code relmq__actions_purge(relmq__db *db, int64_t retention_ms, relmq__error *err);
 
+enum { RELMQ__READING_WAIT_S = 20 }; /* of a command, for the other readers of a parking queue */
+
+/** Takes the turn to read the parking queue of `queue`. RabbitMQ does not show a reader that only holds messages, so a
+ *  named lock does. False: another reader has kept its turn for `wait_s`. If the database fails, nobody has a turn, and
+ *  the result is true. */
+bool relmq__reading_begin(relmq__db *db, const char *queue, int wait_s);
+void relmq__reading_end(relmq__db *db, const char *queue);
+
 /** Takes the named lock of an action's subject, such as a work queue. The lock ends with the session. `*mine` is false
  *  if another session has kept the lock for `wait_s`. */
 [[nodiscard]] relmq_code relmq__subject_lock(
