@@ -12,6 +12,7 @@
 #include "dlx/operate/unlimited.h"
 #include "dlx/parking/resend.h"
 #include "program/program.h"
+#include "records/actions/action_table.h"
 #include "records/message/pattern.h"
 #include "records/queues/ladder_names.h"
 
@@ -272,13 +273,8 @@ static relmq_code walk_rows(relmq__selector *s, relmq__walk *w, relmq__error *er
 	return database_failed(s, err);
 }
 
-static relmq_code walk_queue(relmq__selector *s, relmq__walk *w, relmq__error *err)
+static relmq_code read_queue(relmq__walk *w, relmq__error *err)
 {
-	if (!s->from_queue)
-		return RELMQ_OK;
-	if (w->enough)
-		return count_parked(w, err);
-
 	uint64_t there = w->there;
 	relmq_code code = relmq__walk_run(w, err);
 	bool is_refused_at_once = code != RELMQ_OK && err->native == RELMQ__PARKING_LIMITED && w->there == there;
@@ -288,6 +284,27 @@ static relmq_code walk_queue(relmq__selector *s, relmq__walk *w, relmq__error *e
 	w->limit = RELMQ__LIMIT_IGNORE;
 	code = relmq__walk_run(w, err);
 	w->limit = RELMQ__LIMIT_RENEW;
+	return code;
+}
+
+/* A replay with a rate may take hours, and leaves the rest of the queue to other readers, so it only waits for its turn.
+ * Without the database there are no turns, and no traces either. */
+static relmq_code walk_queue(relmq__selector *s, relmq__walk *w, relmq__error *err)
+{
+	if (!s->from_queue)
+		return RELMQ_OK;
+	if (w->enough)
+		return count_parked(w, err);
+
+	relmq_code code = relmq__reading_await(&s->turns.db, w->queue, err);
+	if (code != RELMQ_OK)
+		return code;
+
+	if (w->rate > 0)
+		relmq__reading_end(&s->turns.db, w->queue);
+	code = read_queue(w, err);
+	if (w->rate == 0)
+		relmq__reading_end(&s->turns.db, w->queue);
 	return code;
 }
 
@@ -339,10 +356,18 @@ relmq_code relmq__selector_walk(relmq__selector *s, relmq__walk *w, relmq__error
 	relmq_code code = check_broker(s, &differs, &now);
 	if (!s->from_table)
 		relmq__parked_rows_close(&s->rows);
+
+	relmq__error unread;
+	s->turns = (relmq__parked_rows){ s->rows.settings, .hurried = true };
+	if (code == RELMQ_OK && s->from_queue && !s->no_database &&
+	    relmq__parked_rows_open(&s->turns, &unread) != RELMQ_OK)
+		relmq__parked_rows_close(&s->turns);
+
 	if (code == RELMQ_OK)
 		code = count_unconfigured(s, &now);
 	if (code == RELMQ_OK)
 		code = walk_all(s, w, &now);
+	relmq__parked_rows_close(&s->turns);
 	relmq__parked_rows_close(&s->rows);
 
 	if (code == RELMQ_OK && s->left_out.code != RELMQ_OK) /* a failing command prints only its error */

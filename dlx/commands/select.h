@@ -44,6 +44,7 @@ typedef struct relmq__selector {
 	int64_t unconfigured;            /* rows that may match, but whose queue is not configured */
 	relmq__parked_rows rows;         /* the command sets `changes` for a walk that replays or drops */
 	relmq__command_action *action;   /* its `what` gets the pattern of `group` at the first match; or NULL */
+	relmq__parked_rows turns;        /* only its session, which holds the turn to read a parking queue */
 	relmq__selector_use use;
 	bool from_queue, from_table;
 	bool no_database;      /* it has failed, and the command can do without it */

@@ -21,6 +21,7 @@
 #include "dlx/table/failure_updates.h"
 #include "dlx/table/parked_table.h"
 #include "dlx/table/row_replay.h"
+#include "records/actions/action_table.h"
 #include "records/homes/home.h"
 #include "schema/migrate.h"
 
@@ -217,7 +218,11 @@ static bool move(watch *w, parking_queue *p)
 	relmq__buf_reset(&w->table.sql); /* unsaved messages of an earlier walk are back in the queue */
 	relmq__buf_free(&w->failures);
 
+	if (!relmq__reading_begin(&w->db, p->queue, 1))
+		return false;
 	relmq_code code = relmq__walk_run(&walk, &err);
+	relmq__reading_end(&w->db, p->queue);
+
 	w->moved += walk.dropped;
 	if (walk.dropped > 0)
 		LOG_INFO(subject, "queue %s: %llu parked message(s) moved to message_parked", p->queue,

@@ -300,6 +300,11 @@ static relmq_code renew(run *r, cached_queue *s, relmq__error *err)
 		return code;
 
 	code = relmq__subject_lock(r->db, r->queue, LOCK_WAIT_S, &mine, err);
+	if (mine && !relmq__reading_begin(r->db, r->queue, LOCK_WAIT_S)) {
+		relmq__subject_unlock(r->db, r->queue);
+		mine = false;
+	}
+
 	if (code == RELMQ_OK && !mine)
 		add_note(
 		    r, "an action or another reader works on the parking queue, so this list may be out of date", "");
@@ -309,6 +314,7 @@ static relmq_code renew(run *r, cached_queue *s, relmq__error *err)
 	code = relmq__selection_last_touch(r->db, r->queue, &s->last_touch, err);
 	if (code == RELMQ_OK)
 		copy_queue(r, s);
+	relmq__reading_end(r->db, r->queue);
 	relmq__subject_unlock(r->db, r->queue);
 	return code;
 }

@@ -262,7 +262,12 @@ void relmq__erasure_walk(relmq__erasure *e, const relmq__route_queue *queue,
 	    !relmq__waiting_queue_of(&e->finder, queue->queue, 0, &known))
 		return;
 
-	relmq_code code = relmq__discard_parked(&e->finder.settings->rabbitmq, queue->queue, &discarder, &err);
+	relmq_code code = relmq__reading_await(&e->db, queue->queue, &err);
+	if (code == RELMQ_OK) {
+		code = relmq__discard_parked(&e->finder.settings->rabbitmq, queue->queue, &discarder, &err);
+		relmq__reading_end(&e->db, queue->queue);
+	}
+
 	const relmq__queue_row *row = relmq__queue_rows_find(&e->finder.queues, queue->queue);
 	if (code == RELMQ_OK && row != NULL && row->tiers[0] != '\0')
 		code = check_old_tiers(&e->finder.settings->rabbitmq, *row, &err);

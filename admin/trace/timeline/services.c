@@ -173,7 +173,7 @@ static void add_paths(relmq__trace *t, const relmq__service_answer *a)
 	for (size_t i = 0; (item = item_of(a, "paths", i)) != NULL; i++)
 		relmq__trace_add_path(t,
 		    (relmq__trace_path){ relmq__trace_format(t, "%s", relmq__answer_text(item, "queue")),
-		        relmq__trace_format(t, "%s", relmq__answer_text(item, "from")), a->service->name });
+		        relmq__trace_format(t, "%s", relmq__answer_text(item, "from")), .service = a->service->name });
 }
 
 static bool lacks_path(const relmq__trace *t, const relmq__service_answer *a)

@@ -16,6 +16,7 @@
 #include "db/lock.h"
 #include "db/purger.h"
 #include "db/times.h"
+#include "mq/amqp.h"
 #include "schema/migrate.h"
 
 enum { NAME_BYTES = 255, TEXT_BYTES = 1023, LIST_BYTES = 256 << 10, TICK_MS = 1000 };
@@ -70,9 +71,19 @@ bool relmq__reading_begin(relmq__db *db, const char *queue, int wait_s)
 		return true;
 
 	relmq__sql_addf(&name, READING_LOCK, queue);
-	relmq_code code = relmq__lock_take(db, relmq__buf_text(&name), wait_s, &mine, &unread);
+	relmq_code code = RELMQ_OK;
+	for (int s = 0; s < wait_s && code == RELMQ_OK && !mine; s++) /* a session may have a short read_timeout */
+		code = relmq__lock_take(db, relmq__buf_text(&name), 1, &mine, &unread);
 	relmq__buf_free(&name);
 	return mine || code != RELMQ_OK;
+}
+
+relmq_code relmq__reading_await(relmq__db *db, const char *queue, relmq__error *err)
+{
+	if (relmq__reading_begin(db, queue, (int) RELMQ_FAIL_NUMBER("dlx.reading_s", RELMQ__READING_WAIT_S)))
+		return RELMQ_OK;
+	return relmq__fail_from(err, RELMQ_EBROKER, RELMQ_F_RETRY, RELMQ_FROM_AMQP, AMQP_RESOURCE_LOCKED,
+	    "queue %s.parked has another reader, such as a command or a trace: try again when it has ended", queue);
 }
 
 void relmq__reading_end(relmq__db *db, const char *queue)

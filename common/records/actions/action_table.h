@@ -75,6 +75,8 @@ enum { RELMQ__READING_WAIT_S = 20 }; /* of a command, for the other readers of a
  *  the result is true. */
 bool relmq__reading_begin(relmq__db *db, const char *queue, int wait_s);
 void relmq__reading_end(relmq__db *db, const char *queue);
+/** The same for a command. @retval RELMQ_EBROKER native AMQP_RESOURCE_LOCKED: the other reader has not ended in time */
+[[nodiscard]] relmq_code relmq__reading_await(relmq__db *db, const char *queue, relmq__error *err);
 
 /** Takes the named lock of an action's subject, such as a work queue. The lock ends with the session. `*mine` is false
  *  if another session has kept the lock for `wait_s`. */

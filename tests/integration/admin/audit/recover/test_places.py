@@ -40,7 +40,7 @@ PLACES = [
     (inbox(f", state = 2, lease_until = {LATER}") + failure(1), "running", True),
     (DEFERRED + failure(1), "holding", False),
     (failure(1, LATER), "retrying", True),
-    (failure(2), "parked", False),
+    (failure(2), "missing", False),  # the parking queue is empty
     (parked(), "parked", False),
     (parked(", parked_at = NOW() - INTERVAL 1 DAY") + failure(1), "parked", False),
     (parked(f", replay_at = {LATER}"), "parked", False),

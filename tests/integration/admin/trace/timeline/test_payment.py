@@ -1,6 +1,7 @@
 """One true answer about one payment: by each of its names, in each place, and in each service."""
 
 import json
+import signal
 
 from tests.integration.admin.develop.trying.desk import Desk, sql_queue
 from tests.rig import manage, quick
@@ -110,7 +111,7 @@ class OneService(Payments):
         self.assertEqual(self.trace("5004", config=unlisted, status=1)["not_searched"], ["queue ledger"])
 
     def test_a_parked_message_that_another_tool_has_taken_is_missing(self):
-        self.set_up(sql_queue("ledger", REFUSE, max_attempts=1))
+        self.set_up(sql_queue("ledger", REFUSE, max_attempts=1, once_per="payload.payment"))
         self.write("m1", 5004, to=("", "ledger"))
         run = self.start("relmq", "run")
         self.until(lambda: "m1" in self.relmq("parked", "list", status=(0, 1)))
@@ -119,7 +120,55 @@ class OneService(Payments):
         self.until_verdict("m1", "m1 has failed: parked in ledger.")
 
         manage("DELETE", f"queues/{self.name}/ledger.parked/contents")
-        self.until_verdict("m1", "m1 has failed: missing in ledger.")
+        self.until_verdict("m1", "m1 has failed: missing in ledger. Not searched: queue ledger.parked.")
+        self.until_verdict("5004", "5004 was not found. Not searched: queue ledger.parked.")
+
+    def test_a_dropped_message_is_found_by_its_value(self):
+        self.set_up(sql_queue("ledger", BOOK), sql_queue("loyalty", BOOK, once_per="payload.payment"))
+        self.publish("ledger.parked", 5004, message_id="m1")
+        self.until_verdict("5004", "5004 has failed: parked in ledger.")
+        self.relmq("parked", "drop", "m1", "--yes", "1", "--save", str(self.folder / "saved"))
+        self.until_verdict("5004", "5004 has failed: dropped in ledger.")
+
+    def test_a_message_that_is_parked_during_the_trace_leaves_the_verdict_open(self):
+        self.set_up(sql_queue("ledger", REFUSE, max_attempts=1, once_per="payload.payment"))
+        hold = self.folder / "hold"
+        hold.touch()
+        trace = self.start("relmq", "trace", "5004", fail=f"trace.letters_read=hold:{hold}")
+        self.until(lambda: hold.stat().st_size)
+
+        self.write("m1", 5004, to=("", "ledger"))
+        self.start("relmq", "run")
+        self.until_sql("SELECT COUNT(*) FROM message_failure WHERE state = 2", 1)
+        hold.unlink()
+        self.ends(trace, status=1)
+        self.assertRegex(trace.log(), "5004 was not found. Not searched: .*queue ledger.parked")
+
+    def test_a_command_and_a_trace_never_read_a_parking_queue_together(self):
+        self.set_up(sql_queue("ledger", BOOK))
+        self.publish("ledger.parked", 5004, message_id="m1")
+        self.until_verdict("m1", "m1 has failed: parked in ledger.")
+
+        hold = self.folder / "hold"
+        for first, second in (["trace", "m1"], ["parked", "replay", "--yes"]), (["parked", "list"], ["trace", "m1"]):
+            hold.write_text("")
+            reader = self.start("relmq", *first, fail=f"dlx.given_back=hold:{hold}")
+            self.until(lambda: hold.stat().st_size)
+            said = self.call("relmq", *second, fail="dlx.reading_s=1", status=1)
+            self.assertRegex(said, "ledger.parked.* another reader")
+            hold.unlink()
+            self.ends(reader)
+        self.until_verdict("m1", "m1 has failed: parked in ledger.")
+
+    def test_a_frozen_consumer_leaves_the_verdict_open(self):
+        self.configure(consumer={"report_interval": "100ms"})
+        self.set_up(sql_queue("ledger", BOOK))
+        consumer = self.start("relmq-consumer")
+        self.until_sql("SELECT COUNT(*) FROM relmq_consumer WHERE JSON_CONTAINS(report, 'true', '$.subscribed')", 1)
+        consumer.send_signal(signal.SIGSTOP)
+        self.addCleanup(consumer.send_signal, signal.SIGCONT)
+        self.publish("ledger", 5004, message_id="m1")
+        self.until(lambda: "does not report" in self.relmq("trace", "m1", status=1))
 
     def test_a_replay_that_the_broker_has_parked_again_is_parked(self):
         self.set_up(sql_queue("ledger", BOOK))
@@ -142,8 +191,8 @@ class WithoutBroker(Payments):
 
         self.start("relmq-publisher")
         self.until_sql("SELECT COUNT(*) FROM message_deferred", 5)
-        self.assertEqual(self.places("5004"),
-                         [("m1", "ledger", "waiting"), ("m2", "loyalty", "waiting"), ("m3", "loyalty", "waiting")])
+        self.assertEqual(self.places("5004"), [("m1", "ledger", "waiting"), ("m2", "loyalty", "waiting"),
+                                               ("m3", "loyalty", "waiting"), ("m4", "mail", "waiting")])
 
         self.start("relmq-consumer")
         self.until_sql("SELECT COUNT(*) FROM message_deferred", 0)
@@ -156,7 +205,8 @@ class WithoutBroker(Payments):
         self.configure(sagas=[{"name": "pay", "queue": "pay.saga", "steps": [
             {"name": "book", "command": "ledger", "undo": "ledger.undo"},
             {"name": "mail", "command": "mail", "undo": "mail.undo"}]}])
-        self.set_up(sql_queue("ledger", BOOK), sql_queue("ledger.undo", "DO 0", undoes="ledger"),
+        self.set_up(sql_queue("ledger", BOOK, once_per="payload.payment"),
+                    sql_queue("ledger.undo", "DO 0", undoes="ledger"),
                     sql_queue("mail", REFUSE, max_attempts=1), sql_queue("mail.undo", "DO 0", undoes="mail"))
         self.write("start", 5004, key="anna", to=("", "pay.saga"))
         self.start("relmq", "run")
@@ -165,6 +215,7 @@ class WithoutBroker(Payments):
         whole = self.places("start")
         (undo,) = [msg_id for msg_id, consumer, _ in whole if consumer == "ledger.undo"]
         self.assertEqual((self.places("anna"), self.places(undo)), (whole, whole))
+        self.assertEqual(self.places("5004"), whole)
         self.assertIn("anna was undone: undone in saga pay; 2 left out in mail, mail.undo; ",
                       self.relmq("trace", "anna"))
 
@@ -195,20 +246,30 @@ class TwoServices(Payments):
         self.start("relmq-consumer", config=self.its)
         relay = self.start("relmq-publisher")
         self.write("m1", 5004)
-        self.until_verdict("5004", "5004 has failed in part: parked in ledger at accounts; done in loyalty.")
+        unread = " Not searched: a part of service accounts."
+        self.until_verdict("5004", "5004 has failed in part: parked in ledger at accounts; done in loyalty." + unread)
         self.until_verdict("5004", "5004 has failed in part: parked in ledger; done in loyalty at loyalty.",
                            config=self.its)
 
         self.publish("ledger.parked", 6, message_id="m2")
         self.write("m2", 6, to=("", "loyalty"))
-        self.until_verdict("6", "6 has failed in part: parked in ledger at accounts; done in loyalty.")
+        self.until_verdict("6", "6 has failed in part: parked in ledger at accounts; done in loyalty." + unread)
 
         self.stop(relay, self.servers_of_pages[1])
         self.until_verdict(
             "5004", "5004 is done wherever it was found: done in loyalty. Not searched: service accounts.")
 
+    def test_the_start_of_a_saga_at_another_service_leads_back_to_this_one(self):
+        self.ledger.sql("INSERT INTO message_saga (id, name, state, plan, progress, history, payload)"
+                        " VALUES ('start', 'pay', 4, '{}', '{}', '[]', '')")
+        self.sql("INSERT INTO message_inbox (consumer, msg_id) VALUES ('loyalty', 'start/pay/done');"
+                 "INSERT INTO message_step (consumer, entity, step, msg_id)"
+                 " VALUES ('loyalty', '5004', 'paid', 'start/pay/done')")
+        self.publish("loyalty.parked", 1, message_id="start/pay/book/bank")
+        self.until_verdict("5004", "5004 has failed in part: parked in loyalty; 2 done in loyalty, saga pay at accounts.")
+
     def test_an_unsent_message_is_found_by_the_value_that_its_receiver_reads(self):
         self.ledger.sql("INSERT INTO message_outbox (msg_id, routing_key, payload)"
                         """ VALUES ('m1', 'loyalty', '{"payment": 5004}')""")
         self.until_verdict("5004", "5004 is not finished: unsent in the outbox.", config=self.its)
-        self.until_verdict("5004", "5004 was not found. Not searched: a part of message_outbox at accounts.")
+        self.until_verdict("5004", "5004 was not found. Not searched: a part of service accounts.")
