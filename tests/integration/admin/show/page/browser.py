@@ -74,11 +74,11 @@ class Browser:
         until(lambda: self.driver.current_url != before
               and self.driver.execute_script("return document.readyState") == "complete")
 
-    def search(self, field, text):
+    def search(self, text):
         self.find("#trace input").clear()
         self.find("#trace input").click()
         self.driver.execute_cdp_cmd("Input.insertText", {"text": text})
-        self.follow("#trace button[name]" if field == "key" else "#trace button")
+        self.follow("#trace button")
 
     def copy(self, selector):
         """The text that one click selects."""

@@ -218,10 +218,10 @@ def traces(_, browser):
     assert SCRIPT in browser.texts("#timeline")[0]
     assert PAYLOAD not in browser.driver.page_source
 
-    browser.search("key", "anna")
+    browser.search("anna")
     browser.check("trace-key")
     assert sorted(browser.texts("#now h3")) == ["done", "parked"]
-    browser.search("id", SCRIPT)
+    browser.search(SCRIPT)
     browser.check("trace-unknown")
     assert browser.texts("#now h3") == ["unknown"]
     browser.open(browser.driver.current_url + "%ff" * 200)
