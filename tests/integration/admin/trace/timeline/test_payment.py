@@ -102,7 +102,7 @@ class OneService(Payments):
         for n in range(11):
             self.publish("ledger.parked", n, message_id=f"p{n}")
             self.write(f"u{n}", n, to=("", "ledger"))
-        self.until_verdict("5004", "5004 was not found. Not searched: queue ledger, queue ledger.parked,"
+        self.until_verdict("5004", "5004 was not found. Not searched: queue ledger.parked, queue ledger,"
                            " a part of message_outbox.", fail="trace.bound_messages=1")
 
         self.assertEqual(self.trace("5004", config={"rabbitmq": {"port": self.dead_port}}, status=1)["not_searched"],
