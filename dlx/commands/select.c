@@ -287,8 +287,8 @@ static relmq_code read_queue(relmq__walk *w, relmq__error *err)
 	return code;
 }
 
-/* A replay with a rate may take hours, and leaves the rest of the queue to other readers, so it only waits for its turn.
- * Without the database there are no turns, and no traces either. */
+/* A replay with a rate may take hours, and leaves the rest of the queue to other readers, so it only waits for its
+ * turn. Without the database there are no turns, and no traces either. */
 static relmq_code walk_queue(relmq__selector *s, relmq__walk *w, relmq__error *err)
 {
 	if (!s->from_queue)

@@ -112,8 +112,8 @@ bool relmq__trace_has_value(const relmq__trace *t, relmq__msg *msg, const char *
 
 /* --- contents.c ------------------------------------------------------------------------------ */
 
-/** Reads the messages that a table keeps, and adds those that have the question's value to `ids`. Adds a gap for a table
- *  with too many. */
+/** Reads the messages that a table keeps, and adds those that have the question's value to `ids`. Adds a gap for a
+ *  table with too many. */
 void relmq__trace_find_in_contents(relmq__trace_search *s);
 
 /* --- work_queues.c --------------------------------------------------------------------------- */

@@ -16,8 +16,8 @@ typedef struct relmq__trace_sessions {
 
 /* Free `t` also after a failure of these three functions. RELMQ_EINVAL: the question is malformed. */
 
-/** Searches the database, the parking queues and all configured services. Waits for the services up to four times, each for
- *  the longest of their time-outs at most. */
+/** Searches the database, the parking queues and all configured services. Waits for the services up to four times,
+ *  each for the longest of their time-outs at most. */
 [[nodiscard]] relmq_code relmq__trace_everywhere(relmq__trace *t, const relmq__settings *s,
     const relmq__trace_question *q, const relmq__trace_sessions *sessions, relmq__error *err);
 /** Searches the database and the parking queues, for another service that has asked. */

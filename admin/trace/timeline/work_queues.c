@@ -72,8 +72,8 @@ static relmq_code count_queue(
 	return RELMQ_OK;
 }
 
-/* The broker does not count what it has delivered, so only the reports show what the queue's consumers hold. One that is
- * frozen, or is cut off from the database, stays subscribed and reports no more. */
+/* The broker does not count what it has delivered, so only the reports show what the queue's consumers hold. One that
+ * is frozen, or is cut off from the database, stays subscribed and reports no more. */
 static void count_fetched(relmq__trace_search *s, const relmq__reports *reports, const char *queue, uint32_t consumers)
 {
 	const int64_t fresh_ms =

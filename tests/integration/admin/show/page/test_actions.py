@@ -284,7 +284,7 @@ def stopped_and_killed(shop, person, _):
     person.browser.open(person.driver.current_url + "&stop=1")
     person.check("running")
     person.press("Stop and leave")
-    assert person.outcome()[0] == "not completed" and "anna" in person.texts("#state p")[0]
+    assert person.outcome()[0] == "not completed" and "stopped by anna" in person.texts("#state")[0]
     replayed = shop.ids("orders")
 
     preview_all(person)

@@ -266,7 +266,8 @@ class TwoServices(Payments):
                  "INSERT INTO message_step (consumer, entity, step, msg_id)"
                  " VALUES ('loyalty', '5004', 'paid', 'start/pay/done')")
         self.publish("loyalty.parked", 1, message_id="start/pay/book/bank")
-        self.until_verdict("5004", "5004 has failed in part: parked in loyalty; 2 done in loyalty, saga pay at accounts.")
+        self.until_verdict(
+            "5004", "5004 has failed in part: parked in loyalty; 2 done in loyalty, saga pay at accounts.")
 
     def test_an_unsent_message_is_found_by_the_value_that_its_receiver_reads(self):
         self.ledger.sql("INSERT INTO message_outbox (msg_id, routing_key, payload)"
