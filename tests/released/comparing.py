@@ -15,6 +15,7 @@ OWN_VERSION = r"^0\.(version|additions\.known)$"
 # showed the last one.
 GONE = r"\bqueues\.\d+\.(tiers(\.\d+\.(queue|ready))?|retry)$|\bbacklog_until_ms$"
 GONE += r"|\breport\.((total|recent)\.ids_reused|(reuse|other_payload|former_credentials)(\.\w+)?)$"
+GONE += r"|^0\.notes(\.\d+)?$"  # of a trace, which now has a sentence for each place that it has not searched
 SLOW_LEADER = "did not answer within 250 ms"  # status on a busy machine: the queue's counts are not known
 
 

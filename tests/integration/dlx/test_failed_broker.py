@@ -80,10 +80,11 @@ class Failures(Rows, Actions):
 
     @quick
     def test_an_often_redelivered_message_behind_the_first_block_is_renewed(self):
-        """While one reader holds the first block, the last message is redelivered often. It returns last."""
+        """While one reader holds the first block, the last message is redelivered often. It returns last. Only
+        readers without the database take no turns."""
         def reader(name):
             (hold := self.folder / name).touch()
-            process = self.start("relmq", "parked", "list", config=CONFIG,
+            process = self.start("relmq", "parked", "list", config=CONFIG | {"mysql": {"port": self.dead_port}},
                                  fail=f"dlx.limited_since=999999,dlx.decided=hold:{hold}")
             self.until(hold.read_bytes)
             return process, hold
